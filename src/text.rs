@@ -9,10 +9,22 @@ use crate::os::shell;
 /// Quotes a path or another argument for the user's shell, if necessary.
 pub fn in_shell(argument: impl std::fmt::Display) -> String {
     if shell::IS_WINDOWS {
-        shell::quote_for_windows(&argument.to_string())
+        shell::quote_for_windows(&tame(&argument.to_string(), usize::MAX))
     } else {
         kith_core::text::in_shell(argument)
     }
+}
+
+/// A device as an argument of a suggested command: its name, or its id if that would look like a
+/// flag.
+pub fn device_argument(name: &str, id: impl std::fmt::Display) -> String {
+    if name.is_empty() || name.starts_with('-') { id.to_string() } else { in_shell(name) }
+}
+
+/// A folder as an argument of a suggested command: its name, or its path if that would look like a
+/// flag.
+pub fn folder_argument(name: &str, path: &str) -> String {
+    in_shell(if name.starts_with('-') { path } else { name })
 }
 
 /// As [`escape_to`], with a limit of [`COLUMNS_MAX`] columns.

@@ -20,8 +20,7 @@ scrape_configs:
       credentials_file: /var/lib/kith/control.token
     # A daemon responds within 5 s, with the metrics or an error.
     scrape_timeout: 5s
-    # Far more than a daemon exports (about 170 samples, plus one per connection, up to 256).
-    sample_limit: 2000
+    # There is no sample_limit, because the number of samples grows with the folders and their members.
     label_value_length_limit: 512
     static_configs:
       - targets: ["127.0.0.1:9300"]

@@ -172,6 +172,7 @@ impl Folders {
     fn follow_graph(&mut self, ctx: &mut Context<Self>) {
         let graph = self.ports.graph.borrow_and_update().clone();
         self.handle_event(Event::Graph(graph), ctx);
+        self.tell_heirs();
         let mut graph = self.ports.graph.clone();
         let changed = async move { graph.changed().await };
         ctx.spawn(fut::wrap_future::<_, Self>(changed).map(|changed, actor, ctx| {
@@ -278,11 +279,16 @@ impl Driver for FoldersDriver {
     fn receive(actor: &mut Folders, event: Event, ctx: &mut Context<Folders>) {
         if let Event::LinkUp { peer, .. } | Event::LinkDown { peer } = &event {
             actor.blocks.reading.forget(*peer);
+            actor.hosting.heirs.remove(peer);
         }
         if let Event::Access(access) = &event {
             actor.hosting.access.send_replace(access.clone());
         }
+        let may_concern_heirs = matches!(event, Event::LinkUp { .. } | Event::Access(_));
         actor.handle_event(event, ctx);
+        if may_concern_heirs {
+            actor.tell_heirs();
+        }
     }
 
     fn perform(actor: &mut Folders, effect: Effect, ctx: &mut Context<Folders>) {

@@ -558,5 +558,5 @@ pub fn hosted_replica(directory: Option<&str>) -> ShownReplica {
         condition: directory.map(|_| Ok(replica_summary())),
         report: Default::default(),
     };
-    ShownReplica { row, is_shared: true }
+    ShownReplica { row, is_shared: true, from_removed: false }
 }

@@ -36,7 +36,7 @@ pub use self::receive::{MsgArgs, ReceiveArgs};
 pub use self::replicas::{
     RecoverArgs, RejoinArgs, RemovedChanges, ReplicaArgs, ReplicaPolicy, VerifyArgs,
 };
-pub use self::setup::{ConfigVerb, LogsArgs, RelaunchArgs, StopArgs, UpArgs};
+pub use self::setup::{ConfigVerb, LogsArgs, RelaunchArgs, StopArgs, TrialArgs, UpArgs};
 pub use folders::{
     AcceptArgs, ConflictSide, FolderMode, FolderOptions, FolderVerb, OneFolder, OnePath,
     ResolveArgs, RestoreArgs, ShareArgs, WaitArgs,
@@ -90,6 +90,10 @@ pub struct Flags {
     /// Settings for running a daemon.
     #[command(flatten)]
     pub running: RunFlags,
+    /// The variables of the system service that these flags name. They override those of this
+    /// process.
+    #[arg(skip)]
+    pub variables: Vec<(String, String)>,
 }
 
 /// Short forms of settings, for running.
@@ -157,10 +161,15 @@ impl Flags {
                 give(flag, key, path.as_str().into());
             }
         }
+        let mut env = process_environment();
+        for (name, value) in &self.variables {
+            env.retain(|(other, _)| other != name);
+            env.push((name.clone(), value.into()));
+        }
         Sources {
             config_dir: self.config.clone(),
             profile: self.profile.clone(),
-            env: process_environment(),
+            env,
             flags: given,
             sets: self.set.clone(),
             chosen: None,
@@ -280,7 +289,11 @@ pub enum Verb {
     Down(StopArgs),
     /// Restart kith, to apply settings or an upgrade
     #[command(after_help = setup::RESTART)]
-    Restart,
+    Restart {
+        /// Only check that it could start again
+        #[arg(long)]
+        dry_run: bool,
+    },
     /// Show this device's status and problems
     #[command(after_help = help::STATUS)]
     Status {
@@ -428,6 +441,9 @@ pub enum Verb {
     /// Replace the running daemon, as up and restart do
     #[command(hide = true)]
     Relaunch(RelaunchArgs),
+    /// Check that the daemon could start, as restart does for the system service
+    #[command(hide = true)]
+    Trial(TrialArgs),
     /// Run the daemon with a log file, as up does
     #[command(hide = true)]
     Serve {

@@ -60,7 +60,8 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
         | Verb::Up(_)
         | Verb::Down(_)
         | Verb::Stop(_)
-        | Verb::Restart
+        | Verb::Restart { .. }
+        | Verb::Trial(_)
         | Verb::Relaunch(_)
         | Verb::Logs(_)
         | Verb::Uninstall(_)

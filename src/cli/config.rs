@@ -111,10 +111,9 @@ fn apply(node: &OwnNode) -> Result<(), CliError> {
     if done.needs_restart.is_empty() {
         return print("configuration reloaded\n");
     }
-    let restart = match node.service() {
-        Some(restart) => restart,
-        None if setup::is_set_up(&node.flags) => format!("{KITH} restart"),
-        None => format!("{KITH} stop, then start it again"),
+    let restart = match node.environment.is_some() || setup::is_set_up(&node.flags) {
+        true => format!("{KITH} restart"),
+        false => format!("{KITH} stop, then start it again"),
     };
     print(&format!("restart to apply {}: {restart}\n", done.needs_restart.join(", ")))
 }

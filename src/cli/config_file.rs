@@ -66,10 +66,23 @@ impl<'a> Draft<'a> {
             after => after,
         };
         replace(&self.node.file, &self.text, self.has_secret)?;
+        if self.has_secret && self.node.environment.is_some() {
+            self.let_service_read().map_err(|error| unwritten(&self.node.file, &error))?;
+        }
         for problem in after.as_ref().err().into_iter().flat_map(|problems| &problems.0) {
             print_note(&format!("warning: saved, but another error remains: {problem}"));
         }
         Ok(after.ok())
+    }
+
+    /// Gives a file that only its owner can read to the user of the system service.
+    fn let_service_read(&self) -> io::Result<()> {
+        let state = daemon::state_dir(&self.node.flags).map(|dir| Meta::of_target(&dir));
+        let Some(state) = crate::os::unless_gone(state.transpose())?.flatten() else {
+            return Ok(());
+        };
+        let file = File::from(fs::File::open(&self.node.file)?);
+        if file.meta()?.mode & 0o077 == 0 { file.set_owner(&state) } else { Ok(()) }
     }
 }
 

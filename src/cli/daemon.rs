@@ -20,8 +20,9 @@ use crate::text::typed::{bare, is_blank};
 
 /// The file with the address of the control API.
 const ADDR: &str = "control.addr";
-/// State directory and start command of the system service, as in dist/systemd/kith.service.
-const SERVICE: (&str, &str) = ("/var/lib/kith", "systemctl start kith");
+/// The state directory of the system service, as in dist/systemd/kith.service.
+pub const SERVICE_STATE: &str = "/var/lib/kith";
+const SERVICE_START: &str = "systemctl start kith";
 /// The error when no daemon was found.
 const NOT_RUNNING: &str = "kith is not running";
 /// Timeout for connecting to a loopback address.
@@ -89,10 +90,9 @@ pub fn find(flags: &Flags) -> Result<Daemon, CliError> {
         linked.retain(|to| *to != dir);
         return or_linked(at(&dir, &start), &linked, &start);
     }
-    if let Some(dir) = env("KITH_STATE") {
-        let dir = if Path::new(&dir).exists() { &dir } else { dir.trim_matches(is_blank) };
-        let start = format!("{} -s {}", called(), in_shell(format!("state.dir={dir}")));
-        return at(Path::new(dir), &start);
+    if let Some(dir) = named_state() {
+        let start = format!("{} -s {}", called(), in_shell(format!("state.dir={}", dir.display())));
+        return at(&dir, &start);
     }
     let mut near = running();
     if near.len() > 1
@@ -120,26 +120,22 @@ pub fn answering(flags: &Flags) -> Option<Client> {
     client.reply(&op::status()).ok().map(|_| client)
 }
 
-/// Whether the system service is running, and this user may control it.
-pub fn system_service_answers() -> bool {
-    read(Path::new(SERVICE.0), SERVICE.1).is_ok_and(|daemon| daemon.listens())
+/// Whether a variable names the daemon.
+pub fn is_named_by_environment() -> bool {
+    env("KITH_CONTROL").or_else(|| env("KITH_STATE")).is_some()
 }
 
-/// Adds the user's default profile to flags that name no node, unless they would select another, running daemon.
-pub fn or_own_node(flags: &Flags) -> Flags {
-    if !flags.finding().is_empty() || env("KITH_CONTROL").or_else(|| env("KITH_STATE")).is_some() {
-        return flags.clone();
-    }
-    let own = Flags { profile: default_profile(), ..flags.clone() };
-    let is_other = |daemon: Daemon| daemon.dir != state_dir(&own);
-    if find(flags).is_ok_and(is_other) { flags.clone() } else { own }
+/// The state directory that the environment names.
+pub fn named_state() -> Option<PathBuf> {
+    let dir = env("KITH_STATE")?;
+    Some(if Path::new(&dir).exists() { &dir } else { dir.trim_matches(is_blank) }.into())
 }
 
 /// The command that starts this node again, in the way it was set up.
 fn start_advice(flags: &Flags, dir: &Path) -> String {
     let is_default = flags.config.is_none() && flags.profile == default_profile();
-    if Path::new(SERVICE.0) == dir {
-        SERVICE.1.into()
+    if Path::new(SERVICE_STATE) == dir {
+        SERVICE_START.into()
     } else if is_default
         && flags.profile.is_some()
         && state_dir(&Flags { set: Vec::new(), ..flags.clone() }).as_deref() == Some(dir)
@@ -168,8 +164,8 @@ fn none_running() -> CliError {
                 format!("start one with: {kith} -p PROFILE up"),
             )
         }
-        None if Path::new(SERVICE.0).exists() => {
-            ("the system service is stopped".into(), format!("start it with: {}", SERVICE.1))
+        None if Path::new(SERVICE_STATE).exists() => {
+            ("the system service is stopped".into(), format!("start it with: {}", SERVICE_START))
         }
         None => (
             "you have no node of your own, and no other node was named with -c and -p".into(),
@@ -261,7 +257,7 @@ fn running() -> Vec<(PathBuf, Daemon)> {
             found.push((dir, daemon));
         }
     };
-    look(SERVICE.0.into(), SERVICE.1);
+    look(SERVICE_STATE.into(), SERVICE_START);
     let mut roots =
         vec![(Some("profiles".into()), "-c config -p"), (data_dir(&process_environment()), "-p")];
     roots.extend(runtime::roots().into_iter().map(|root| (Some(root), "")));
@@ -290,7 +286,7 @@ pub fn all_running() -> impl Iterator<Item = Daemon> {
 
 fn only_one(mut running: Vec<(PathBuf, Daemon)>) -> Result<Daemon, CliError> {
     match running.len() {
-        0 if closed(Path::new(SERVICE.0)) => {
+        0 if closed(Path::new(SERVICE_STATE)) => {
             let why = "you have no running node, and only root may control the system service";
             let remedy = format!(
                 "start your own with: {} up; for the system service, {}",

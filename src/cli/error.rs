@@ -6,8 +6,8 @@ use serde_json::json;
 
 use crate::api::failure::{Code, Problem};
 use crate::settings::{Problems, explained};
-use crate::text::escape_to;
 use crate::text::program::KITH;
+use crate::text::{COMMAND_COLUMNS_MAX, escape_to};
 
 /// Maximum width of a line of an error, in columns.
 const LINE_COLUMNS_MAX: usize = 400;
@@ -153,10 +153,11 @@ impl CliError {
             return format!("{}\n", json!({"error": what, "because": why, "try": remedy}));
         }
         let because = self.why.iter().map(|why| ("because", why));
-        let all =
-            std::iter::once(("error", &self.what)).chain(because).chain([("try", &self.remedy)]);
-        all.filter(|(_, text)| !text.is_empty())
-            .map(|(word, text)| format!("{word}: {}\n", escape_to(text, LINE_COLUMNS_MAX)))
+        let all = std::iter::once(("error", &self.what)).chain(because);
+        let all = all.map(|(word, text)| (word, escape_to(text, LINE_COLUMNS_MAX)));
+        all.chain([("try", escape_to(&self.remedy, COMMAND_COLUMNS_MAX))])
+            .filter(|(_, text)| !text.is_empty())
+            .map(|(word, text)| format!("{word}: {text}\n"))
             .collect()
     }
 

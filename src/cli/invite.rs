@@ -11,6 +11,7 @@ use ratatui::crossterm::terminal;
 use super::args::{Flags, InviteArgs, Limit};
 use super::client::{Client, Reply};
 use super::error::{CliError, Exit};
+use super::members::{prompt, succession};
 use super::terminal_style::{TerminalStyle, print};
 use super::{daemon, table};
 use crate::api::invitation::Invitation;
@@ -32,6 +33,7 @@ pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<
     if args.list || args.revoke.is_some() {
         return manage(&client, args, style);
     }
+    let before = args.replace.as_ref().map(|_| client.call(&op::list_members())).transpose()?;
     let reply = request(&client, args)?;
     if args.json {
         return print(&reply.pretty()?);
@@ -43,6 +45,11 @@ pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<
         beside += &picture(&invitation.line, style.color, room);
     }
     beside += &about(&invitation);
+    if let Some((before, replacement)) = before.zip(invitation.replacement) {
+        let after = client.call(&op::list_members())?;
+        let old = invitation.terms.as_ref().and_then(|terms| terms.replaces.as_deref());
+        beside += &succession::outlook(old.unwrap_or_default(), replacement, &before, &after);
+    }
     // A closed stderr must not prevent the output.
     let _ = std::io::stderr().write_all(beside.as_bytes());
     print(&format!("{}\n", invitation.line))
@@ -70,6 +77,9 @@ fn request(client: &Client, args: &InviteArgs) -> Result<Reply<Invitation>, CliE
         forever: args.lifetime == Some(Limit::None),
         name: args.name.clone(),
         replace: args.replace.clone(),
+        keep_old: args.keep_old,
+        recovery_code: args.recovery_code.then(prompt::recovery_code).transpose()?,
+        new_list: args.new_list,
     };
     match client.within(TIMEOUT).reply(&op::invite(&terms)) {
         // Daemons up to version 0.2 only answer GET.
@@ -115,13 +125,9 @@ fn limits(terms: &IssuedInvitation) -> String {
         .uses
         .map_or_else(|| "any number of devices".into(), |uses| quantity(uses.into(), "device"));
     let expires = table::validity(terms, terms.created_ms);
-    let replaces = terms.replaces.as_ref().map(|old| {
-        format!("The new device replaces {}, whose key is removed then.\n", escape(old))
-    });
     format!(
         "It admits {machines} (expires: {expires}), so send it privately. This device must be running when it is used.\n\
-         {}To revoke it: {KITH} invite --revoke {}\n",
-        replaces.unwrap_or_default(),
+         To revoke it: {KITH} invite --revoke {}\n",
         terms.id
     )
 }
@@ -189,6 +195,7 @@ mod tests {
 
     fn invitation() -> Invitation {
         Invitation {
+            replacement: None,
             line: "kithjoin1abc".into(),
             network: "kith".into(),
             has_secret: true,

@@ -11,7 +11,7 @@ mod waiting;
 
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use self::departure::Departure;
@@ -24,8 +24,8 @@ use super::client::Client;
 use super::config_file::{content, replace, unwritten};
 use super::daemon::{self, start_line};
 use super::error::{CliError, Exit};
-use super::members::last_admin;
-use super::own_node::{HOME, OwnNode};
+use super::members::{last_admin, prompt};
+use super::own_node::{HOME, OwnNode, address};
 use super::terminal_style::print;
 use crate::api::op;
 use crate::members::invitation::MemberInvitation;
@@ -59,7 +59,7 @@ connect = []
 /// `node join`
 pub fn join(flags: &Flags, args: &JoinArgs) -> Result<(), CliError> {
     let line = read_invitation(&args.line)?;
-    let node = OwnNode::of(flags)?;
+    let node = OwnNode::of(&address(flags).flags)?;
     let Entered { before, invitation, list } = node.enter(&line, args.replace, "join")?;
     let same = is_of(&before, &invitation);
     print(&format!(
@@ -235,7 +235,7 @@ impl OwnNode {
         if replace && !stays {
             departure.check()?;
             last_admin::confirm(standing.as_ref(), false)?;
-            super::ssh::confirm_departure(&self.flags, false)?;
+            super::ssh::confirm_departure(&self.flags, |warning| prompt::warn(warning, false))?;
         }
         let may_leave = || match stays || replace {
             true => Ok(()),
@@ -271,11 +271,15 @@ impl OwnNode {
         }
     }
 
-    /// The command that restarts the node's systemd service. The unit has the same name as the settings directory.
-    pub fn service(&self) -> Option<String> {
+    /// The usual name of the unit of a system service, which is that of its settings directory.
+    pub fn unit(&self) -> Option<String> {
         let dir = self.environment.as_ref()?.parent()?.file_name();
-        let unit = dir.map_or("kith".into(), |name| in_shell(name.to_string_lossy()));
-        Some(format!("systemctl restart {unit}"))
+        Some(dir.map_or("kith".into(), |name| name.to_string_lossy().into()))
+    }
+
+    /// The command that restarts the node's systemd service.
+    pub fn service(&self) -> Option<String> {
+        Some(format!("systemctl restart {}", in_shell(self.unit()?)))
     }
 
     /// The settings with which the daemon would start.
@@ -287,8 +291,7 @@ impl OwnNode {
         }
         if let Some(file) = &self.environment {
             sources.env.retain(|(name, _)| !name.to_lowercase().starts_with("kith__"));
-            let text = content(file)?.unwrap_or_default();
-            let variables = edit::variables(&text).into_iter();
+            let variables = environment_variables(file)?.into_iter();
             sources.env.extend(variables.map(|(name, value)| (name, value.into())));
         }
         load(&sources).map_err(|problems| CliError::settings(&problems))
@@ -505,6 +508,15 @@ impl OwnNode {
         command.args(self.flags.words());
         unstarted(&replace_with(command))
     }
+}
+
+/// The variables in the environment file of a system service. A missing file has none.
+pub fn environment_variables(file: &Path) -> Result<Vec<(String, String)>, CliError> {
+    let text = content(file).map_err(|error| {
+        let (exit, why, _) = error.words();
+        CliError::new(exit, "cannot read the service's variables", why, "repeat this as root")
+    })?;
+    Ok(edit::variables(&text.unwrap_or_default()))
 }
 
 /// Gives files their old content back, the last one first. `None` stands for a file that did not exist.

@@ -38,8 +38,6 @@ const DOCUMENT_BYTES: usize = 32 << 20;
 const LETTER_BYTES: usize = 400;
 /// Letters acknowledged per request.
 const ACKNOWLEDGED_AT_ONCE: usize = 1000;
-/// Maximum width of a line on stderr, in columns.
-const LINE_COLUMNS_MAX: usize = 400;
 
 /// `node push`
 pub fn push(flags: &Flags, args: &PushArgs) -> Result<(), CliError> {
@@ -188,7 +186,7 @@ fn finish(
 
 /// Prints a line to stderr. Ignores errors, because the result is still printed to stdout.
 pub(super) fn print_note(line: &str) {
-    let line = format!("{}\n", escape_to(line, LINE_COLUMNS_MAX));
+    let line = format!("{}\n", escape_to(line, crate::text::COMMAND_COLUMNS_MAX));
     let _ = std::io::stderr().write_all(line.as_bytes());
 }
 

@@ -95,14 +95,15 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         Verb::Up(args) => setup::up(flags, args),
         Verb::Down(args) => setup::down(flags, *args),
         Verb::Stop(args) => setup::stop(flags, *args),
-        Verb::Restart => setup::restart(flags),
+        Verb::Restart { dry_run } => setup::restart(flags, *dry_run),
+        Verb::Trial(args) => setup::trial(flags, args),
         Verb::Relaunch(args) => setup::relaunch(flags, args),
         Verb::Logs(args) => setup::logs(flags, args),
         Verb::Uninstall(args) => setup::uninstall(flags, *args),
-        Verb::Check { json } => offline::check(&daemon::or_own_node(flags), effective, *json),
+        Verb::Check { json } => offline::check(&own_node::for_reading(flags), effective, *json),
         Verb::Config { verb: Some(verb), .. } => config::config(flags, verb),
         Verb::Config { json, origin, running: false, .. } => {
-            offline::config(&daemon::or_own_node(flags), effective, *json, *origin, style)
+            offline::config(&own_node::for_reading(flags), effective, *json, *origin, style)
         }
         Verb::Init { dir, state } => offline::init(flags, dir.as_deref(), state.as_deref()),
         Verb::Completions { shell } => manual::completions(*shell),
@@ -145,7 +146,7 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         verb => {
             let client = client::Client::to(daemon::find(flags)?);
             if matches!(verb, Verb::Status { show } if !show.json) {
-                setup::warn_of_listen_address(&daemon::or_own_node(flags));
+                setup::warn_of_listen_address(&own_node::for_reading(flags));
             }
             match queries::show(&client, verb, style) {
                 Some(result) => result,

@@ -9,7 +9,8 @@ use serde::Serialize;
 
 use super::args::Flags;
 use super::error::{CliError, Exit};
-use super::own_node::HOME;
+use super::join::environment_variables;
+use super::own_node::{ENVIRONMENT_FILE, HOME};
 use super::program_name::called;
 use super::queries::pretty;
 use super::table::{Column, Table};
@@ -50,6 +51,9 @@ pub fn check(flags: &Flags, effective: LoadSettings, json: bool) -> Result<(), C
     let mut read = effective(flags);
     if let Ok(valid) = &mut read {
         valid.warnings.extend(super::setup::listen_warning(flags));
+        let file = flags.sources().config_dir.map(|dir| dir.join(ENVIRONMENT_FILE));
+        let unread = file.and_then(|file| environment_variables(&file).err());
+        valid.warnings.extend(unread.map(|error| format!("not checked: {}", error.in_short())));
     }
     if json {
         let checked = match &read {

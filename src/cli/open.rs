@@ -14,9 +14,10 @@ use crate::api::op;
 use crate::api::remote_ui::{
     AskRemoteUi, LINK_TIMEOUT, WebUiGrant, WebUiGrantChanged, WebUiGrants,
 };
+use crate::mesh::NodeId;
 use crate::os::net::hints;
-use crate::text::escape;
 use crate::text::program::{KITH, PROGRAM};
+use crate::text::{device_argument, escape};
 
 /// Prints a sign-in link, or manages which nodes may get one. Starting a browser with the link would show its key in
 /// the list of processes.
@@ -26,7 +27,7 @@ pub fn open(flags: &Flags, args: &OpenArgs) -> Result<(), CliError> {
     let client = Client::to(daemon);
     for who in &rejoined(&client, &args.grant) {
         let answer = client.reply(&op::grant_web_ui(&AskRemoteUi { who: who.clone() }));
-        once(answer, args.json, |changed| Ok(granted(&changed)))?;
+        once(answer, args.json, |changed| Ok(granted(&changed, client.call(&op::status())?.id.0)))?;
     }
     for who in &rejoined(&client, &args.revoke) {
         let answer = client.reply(&op::revoke_web_ui(&AskRemoteUi { who: who.clone() }));
@@ -78,13 +79,13 @@ fn describe(grant: &WebUiGrant) -> String {
     format!("{} ({})", escape(&grant.name), grant.id.0.short())
 }
 
-fn granted(changed: &WebUiGrantChanged) -> String {
+fn granted(changed: &WebUiGrantChanged, me: NodeId) -> String {
     let until = if changed.saved { "" } else { " until kith stops (no state directory)" };
     format!(
         "{} may now open this device's web UI, with full control{until}\non {}, run: {PROGRAM} open {}\n",
         describe(&changed.grant),
         escape(&changed.grant.name),
-        escape(&changed.node),
+        device_argument(&changed.node, me),
     )
 }
 

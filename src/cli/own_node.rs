@@ -1,11 +1,16 @@
-//! The user's own node: the profile that `up`, `join` and `config set` use when no flag names another one.
+//! Which node a command addresses, and where its files are.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::args::Flags;
+use super::daemon;
 use super::error::{CliError, Exit};
+use super::join::environment_variables;
+use super::letters::print_note;
+use crate::os::processes::is_root;
+use crate::os::service::SystemService;
 use crate::settings::{config_home, data_dir, process_environment};
 use crate::store::book_db::BOOK_FILE;
 use crate::text::escape;
@@ -17,6 +22,9 @@ pub const HOME: &str = "home";
 pub const SET_ASIDE: &str = ".old";
 /// The configuration directory of the system service, as in dist/systemd/kith.service.
 const SYSTEM_CONFIG: &str = "/etc/kith";
+const UNCLEAR: &str = "cannot tell which node is meant";
+/// The file with the variables of a system service, in its configuration directory.
+pub const ENVIRONMENT_FILE: &str = "environment";
 
 /// The profiles that have a file in the user's configuration directory, or state in the user's data directory.
 pub fn profiles() -> BTreeSet<String> {
@@ -44,6 +52,73 @@ pub fn default_profile() -> Option<String> {
     all.take(HOME).or_else(|| (all.len() == 1).then(|| all.pop_first()).flatten())
 }
 
+/// The node that a command line addresses.
+pub struct Addressed {
+    /// The flags that name it.
+    pub flags: Flags,
+    /// Set if the commands that talk to a daemon mean another one, whose files are unknown.
+    other: Option<OtherDaemon>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum OtherDaemon {
+    /// The environment names it.
+    Named,
+    /// It is the only one that runs.
+    Running,
+}
+
+/// Decides which node a command addresses: the one that the flags name, or else that of the daemon
+/// that [`daemon::find`] finds, or else the user's own, or else the system service.
+pub fn address(flags: &Flags) -> Addressed {
+    if flags.config.is_some() || flags.profile.is_some() || flags.control.is_some() {
+        return Addressed { flags: with_environment(flags.clone()), other: None };
+    }
+    let found = daemon::find(flags).ok();
+    let is_found = |node: &Flags| match &found {
+        Some(found) => daemon::find(node).is_ok_and(|daemon| daemon.addr == found.addr),
+        None => daemon::named_state().is_some_and(|dir| Some(dir) == daemon::state_dir(node)),
+    };
+    let is_named = daemon::is_named_by_environment() || daemon::state_dir(flags).is_some();
+    let service = system_service(flags).filter(|service| {
+        is_found(service) || !is_named && profiles().is_empty() && is_service_installed()
+    });
+    let node = service.unwrap_or_else(|| Flags { profile: default_profile(), ..flags.clone() });
+    let other = match daemon::is_named_by_environment() {
+        _ if is_found(&node) && node.finding() != flags.finding() => None,
+        true => Some(OtherDaemon::Named),
+        false => found.filter(|_| !is_named).map(|_| OtherDaemon::Running),
+    };
+    Addressed { flags: node, other }
+}
+
+/// The flags of the system service, if it has settings here.
+fn system_service(flags: &Flags) -> Option<Flags> {
+    let config = Path::new(SYSTEM_CONFIG);
+    let service = || with_environment(Flags { config: Some(config.into()), ..flags.clone() });
+    config.join("network").is_dir().then(service)
+}
+
+/// Whether the system service exists, and this user may control it. Its files outlast its package.
+fn is_service_installed() -> bool {
+    let has_run = Path::new(daemon::SERVICE_STATE).join(BOOK_FILE).exists();
+    (has_run || is_root()) && SystemService("kith".into()).exists().unwrap_or(has_run)
+}
+
+/// Adds the variables that a system service gets, if this user can read them.
+fn with_environment(flags: Flags) -> Flags {
+    let file = flags.sources().config_dir.map(|dir| dir.join(ENVIRONMENT_FILE));
+    let variables = file.and_then(|file| environment_variables(&file).ok()).unwrap_or_default();
+    Flags { variables, ..flags }
+}
+
+/// The flags for a command that reads settings, and also works for a daemon whose files are
+/// unknown.
+pub fn for_reading(flags: &Flags) -> Flags {
+    let addressed = address(flags);
+    if addressed.other.is_some() { flags.clone() } else { addressed.flags }
+}
+
 /// A node on this machine and its configuration file, which may not exist yet.
 pub struct OwnNode {
     /// The command line's flags, with the profile filled in.
@@ -65,7 +140,7 @@ impl OwnNode {
                 user_config_dir()?
             }
         };
-        let environment = dir.join("environment");
+        let environment = dir.join(ENVIRONMENT_FILE);
         let is_service = environment.exists() || dir == Path::new(SYSTEM_CONFIG);
         let name = flags.profile.as_deref().unwrap_or("default");
         Ok(OwnNode {
@@ -75,29 +150,69 @@ impl OwnNode {
         })
     }
 
-    /// The system service, unless the flags name another configuration directory.
-    pub fn system(flags: &Flags) -> Result<OwnNode, CliError> {
-        let config = flags.config.clone().or_else(|| Some(SYSTEM_CONFIG.into()));
-        OwnNode::of(&Flags { config, ..flags.clone() })
+    /// The node that `up` starts, which may not exist yet. Other daemons do not concern it.
+    pub fn to_start(flags: &Flags) -> Result<OwnNode, CliError> {
+        let own = Flags { profile: default_profile(), ..flags.clone() };
+        let node = OwnNode::chosen(&address(flags).flags)?;
+        // Released versions have let root start a node of its own beside the service.
+        if node.environment.is_some() && flags.config.is_none() && super::setup::is_set_up(&own) {
+            let own = OwnNode::of(&own)?;
+            let service = format!("for the system service: {PROGRAM} -c {SYSTEM_CONFIG} up");
+            if own.settings()?.settings.network.secret.is_empty() {
+                let why = "beside the system service, root has a node without a secret";
+                let flags = own.flags.of_node();
+                let remedy = format!("{service}; for that node: {PROGRAM}{flags} up");
+                return Err(CliError::usage(UNCLEAR, why, &remedy));
+            }
+            print_note(&format!("this starts your own node; {service}"));
+            return Ok(own);
+        }
+        Ok(node)
     }
 
-    /// Like [`OwnNode::of`], but prefers an existing profile to a new one.
+    /// The node for a command that works on its files. It is never silently another one than
+    /// `status` shows.
     pub fn existing(flags: &Flags) -> Result<OwnNode, CliError> {
+        let Addressed { flags, other } = address(flags);
+        let node = OwnNode::chosen(&flags)?;
+        match other {
+            None => {}
+            Some(OtherDaemon::Running) if node.exists() => print_note(&format!(
+                "this applies to {PROGRAM}{}, which is stopped, and not to the daemon that is running",
+                node.flags.of_node()
+            )),
+            Some(other) => {
+                let why = match other {
+                    OtherDaemon::Named => {
+                        "KITH_STATE and KITH_CONTROL name a daemon, but not its settings"
+                    }
+                    OtherDaemon::Running => "the running daemon was started with other flags",
+                };
+                let remedy = format!("name it with -c and -p, or your own node with -p {HOME}");
+                return Err(CliError::usage(UNCLEAR, why, &remedy));
+            }
+        }
+        Ok(node)
+    }
+
+    /// Like [`OwnNode::of`], but fails if the flags leave a choice.
+    fn chosen(flags: &Flags) -> Result<OwnNode, CliError> {
         if flags.control.is_some() {
             let why = "this command works on local files, which --control does not name";
-            return Err(CliError::usage("cannot tell which node is meant", why, "use -c and -p"));
+            return Err(CliError::usage(UNCLEAR, why, "use -c and -p"));
         }
-        if flags.config.is_some() || flags.profile.is_some() {
-            return OwnNode::of(flags);
-        }
-        let profile = default_profile();
         let all = Vec::from_iter(profiles());
-        if profile.is_none() && !all.is_empty() {
+        if flags.config.is_none() && flags.profile.is_none() && !all.is_empty() {
             let why = format!("there are several profiles: {}", escape(&all.join(", ")));
             let remedy = format!("name one: {PROGRAM} -p PROFILE …");
-            return Err(CliError::usage("cannot tell which node is meant", &why, &remedy));
+            return Err(CliError::usage(UNCLEAR, &why, &remedy));
         }
-        OwnNode::of(&Flags { profile, ..flags.clone() })
+        OwnNode::of(flags)
+    }
+
+    /// Whether it has a configuration file or a state directory.
+    pub fn exists(&self) -> bool {
+        self.file.exists() || daemon::state_dir(&self.flags).is_some_and(|dir| dir.exists())
     }
 }
 

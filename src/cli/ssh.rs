@@ -24,23 +24,30 @@ pub fn confirm_stop(flags: &Flags, yes: bool) -> Result<(), CliError> {
         "Stopping it disconnects you, and you cannot connect this way until it is started on this device. To apply \
          settings or an upgrade instead: {KITH} restart"
     );
-    confirm(flags, &consequence, yes)
+    confirm(flags, &consequence, |warning| prompt::warn(warning, yes))
 }
 
-/// Like [`confirm_stop`], before the node leaves its network.
-pub fn confirm_departure(flags: &Flags, yes: bool) -> Result<(), CliError> {
+/// Like [`confirm_stop`], before the node leaves its network. `warn` asks the user.
+pub fn confirm_departure(
+    flags: &Flags,
+    warn: impl FnOnce(&str) -> Result<(), CliError>,
+) -> Result<(), CliError> {
     let consequence =
         "Leaving this network disconnects you, and you need another way to reach this device";
-    confirm(flags, consequence, yes)
+    confirm(flags, consequence, warn)
 }
 
-fn confirm(flags: &Flags, consequence: &str, yes: bool) -> Result<(), CliError> {
+fn confirm(
+    flags: &Flags,
+    consequence: &str,
+    warn: impl FnOnce(&str) -> Result<(), CliError>,
+) -> Result<(), CliError> {
     let Some(forwards) = forwards(flags) else { return Ok(()) };
     if has_outgoing_session(&forwards) {
         print_note("warning: this ends the ssh connections that kith forwards from this device");
     }
     if carries_this_session(&forwards) {
-        prompt::warn(&format!("kith forwards your ssh connection. {consequence}"), yes)?;
+        warn(&format!("kith forwards your ssh connection. {consequence}"))?;
         await_delivery();
     }
     Ok(())

@@ -104,6 +104,9 @@ fn folders(all: &Folders) -> String {
     if !all.offers.is_empty() {
         parts.push(format!("{} ({KITH} folder list)", quantity(all.offers.len() as u64, "offer")));
     }
+    if !all.inherited.is_empty() {
+        parts.push(format!("{} only on a replica ({KITH} folder list)", all.inherited.len()));
+    }
     if parts.is_empty() { "none".into() } else { parts.join(", ") }
 }
 

@@ -13,6 +13,9 @@ use unicode_width::UnicodeWidthChar;
 /// Maximum width of one escaped label, in columns.
 pub const COLUMNS_MAX: usize = 64;
 
+/// Maximum width of a text that may end in a command. It has room for the longest path.
+pub const COMMAND_COLUMNS_MAX: usize = 32 * 1024;
+
 /// Units of bytes, largest first.
 pub const UNITS: [(u64, &str); 4] =
     [(1 << 40, "TiB"), (1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
@@ -46,13 +49,32 @@ pub fn size(bytes: u64) -> String {
 }
 
 /// Quotes a path or another argument for a shell, if necessary.
+///
+/// The result is safe to print, and [`escape_to`] does not change what it means to the shell. So a
+/// command can be part of a sentence that is escaped as a whole.
 pub fn in_shell(argument: impl std::fmt::Display) -> String {
     let text = argument.to_string();
-    let plain = |c: char| c.is_alphanumeric() || "/._-+:,@%=".contains(c);
-    match !text.is_empty() && text.chars().all(plain) {
-        true => text,
-        false => format!("'{}'", text.replace('\'', r"'\''")),
+    let is_hidden = |c: char| c == '\\' || deceives(c);
+    let is_plain = |c: char| c.is_alphanumeric() && !deceives(c) || "/._-+:,@%=".contains(c);
+    if !text.is_empty() && !text.starts_with('=') && text.chars().all(is_plain) {
+        return text;
     }
+    if text.contains(is_hidden) {
+        // Within double quotes, one backslash before a digit means the same as two.
+        let mut format = String::new();
+        for (at, c) in text.char_indices() {
+            if is_hidden(c) || "\"$`!%".contains(c) || at == 0 && c == '-' {
+                format.extend(c.to_string().bytes().map(|byte| format!("\\{byte:03o}")));
+            } else {
+                format.push(c);
+            }
+        }
+        return format!("\"$(printf \"{format}\")\"");
+    }
+    if text.contains('\'') && !text.contains(['"', '$', '`', '!']) {
+        return format!("\"{text}\"");
+    }
+    format!("'{}'", text.replace('\'', r#"'"'"'"#))
 }
 
 /// Escapes the characters that could act on a terminal or deceive a reader (`\u{1b}`). A result of more than
@@ -145,7 +167,9 @@ mod tests {
         for (text, typed) in [
             ("config/bob", "config/bob"),
             ("my net", "'my net'"),
-            ("it's", r"'it'\''s'"),
+            ("it's", r#""it's""#),
+            ("it's $5", r#"'it'"'"'s $5'"#),
+            ("a\\b", r#""$(printf "a\134b")""#),
             ("a;b", "'a;b'"),
             ("~", "'~'"),
             ("", "''"),

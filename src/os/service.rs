@@ -6,6 +6,7 @@ mod detection;
 pub(crate) mod entry;
 #[cfg(any(test, target_os = "macos"))]
 pub(crate) mod plist;
+mod system;
 #[cfg(any(test, target_os = "linux"))]
 pub(crate) mod unit;
 
@@ -16,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 pub use self::detection::{declare_service, is_service};
+pub use self::system::{SystemService, supervisor_of};
 use crate::sys::service as sys;
 use crate::unless_gone;
 
@@ -227,16 +229,6 @@ pub fn journal(unit: &str, of_system: bool, lines: usize, follow: bool) -> Optio
     command.arg(if of_system { "--unit" } else { "--user-unit" }).arg(unit);
     command.args(["--no-pager", "--lines", &lines.to_string()]).args(follow.then_some("--follow"));
     Some(command)
-}
-
-/// Restarts a system service of systemd.
-pub fn restart_system_service(unit: &OsStr) -> Result<(), ServiceError> {
-    let failed = |message| ServiceError::Command { command: "systemctl restart".into(), message };
-    let output = Command::new("systemctl").args(["restart", "--"]).arg(unit).output();
-    match output.map_err(|error| failed(error.to_string()))? {
-        output if output.status.success() => Ok(()),
-        output => Err(failed(String::from_utf8_lossy(&output.stderr).trim().into())),
-    }
 }
 
 pub(crate) fn file_error(path: &Path, source: io::Error) -> ServiceError {

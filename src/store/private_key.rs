@@ -16,6 +16,8 @@ const ED25519: &[u8] = &[0x2b, 0x65, 0x70];
 const ED448: &[u8] = &[0x2b, 0x65, 0x71];
 /// A shorter secret number could be guessed.
 const SECRET_BYTES_MIN: usize = 16;
+/// A shorter RSA key is weak. It is accepted, because it is the identity of a device.
+const RSA_BITS_MIN: u64 = 2048;
 
 /// The key of a node, as read from a file.
 pub(super) struct NodeKey {
@@ -126,6 +128,12 @@ fn rsa(modulus: &[u8], primes: [&[u8]; 2]) -> Result<NodeKey, BadKey> {
     let product: BigUint = primes.into_iter().map(BigUint::from_bytes_be).product();
     if product == BigUint::ZERO || BigUint::from_bytes_be(modulus) % product != BigUint::ZERO {
         return Err(BadKey::Damaged);
+    }
+    let bits = BigUint::from_bytes_be(modulus).bits();
+    if bits < RSA_BITS_MIN {
+        log::warn!(
+            "the RSA key has only {bits} bits; whoever breaks it can act as this device, so replace it"
+        );
     }
     derive("rsa", &primes, without_leading_zeros(modulus))
 }

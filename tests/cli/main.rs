@@ -3,5 +3,6 @@
 #[path = "../common/mod.rs"]
 mod common;
 mod errors;
+mod hints;
 mod verbs;
 mod watching;

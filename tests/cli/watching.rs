@@ -220,7 +220,10 @@ fn tables_fit_a_narrow_terminal_and_stand_below_their_headers() {
             let rows: Vec<&str> = table.take_while(|line| !line.is_empty()).collect();
             assert!(rows.len() > 1, "{verb}\n{text}");
             for row in rows {
-                assert!(row.chars().count() <= columns.into(), "{verb} {columns}: {row}\n{text}");
+                assert!(
+                    row.chars().count() <= usize::from(columns),
+                    "{verb} {columns}: {row}\n{text}"
+                );
             }
         }
     }

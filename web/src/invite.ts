@@ -30,7 +30,7 @@ export function replaceMachine(member: Member): void {
   const name = visible(member.name);
   const box = h("div", { class: "invitation" });
   box.append(
-    h("p", {}, `The device that joins with this invitation takes over the name, offered ports and forwards of ${name}, but not its access to web UIs. The old key is removed at that moment.`),
+    h("p", {}, `The device that joins with this invitation takes over the name, folders, offered ports and forwards of ${name}, but not its access to web UIs. The old key is removed at that moment, unless it is this device's.`),
     invitationForm((invitation) => show(box, invitation), member));
   sheet(`Replace ${name}`, box);
 }
@@ -56,9 +56,11 @@ async function fill(box: HTMLElement): Promise<void> {
   await list.refresh();
 }
 
-function show(box: HTMLElement, { line, has_secret, reachable, known_only, private_only, terms }: Invitation): void {
+function show(box: HTMLElement, { line, has_secret, reachable, known_only, private_only, terms, replacement }: Invitation): void {
   const warnings = [
     terms ? `Invitation ${visible(terms.id)}: ${invitationFacts(terms)}. It is shown only once.` : false,
+    replacement?.becomes_admin === true && "The new device becomes an admin.",
+    replacement?.keeps_old === true && "The old device stays a member to hand over its folders. Afterwards, run kith leave on it.",
     has_secret || terms
       ? "Anyone with this invitation can join your network. Send it only to people you trust."
       : "This network has no secret: anyone who can reach it can join, even without an invitation.",

@@ -19,6 +19,7 @@ describe("the member list", () => {
   it("offers only what the daemon can accept", () => {
     expect(actionsOn(member(), plain)).toEqual(["remove"]);
     expect(actionsOn(member({ role: "admin" }), admin)).toEqual(["rename", "demote", "remove"]);
+    expect(actionsOn(member({ role: "admin" }), { ...admin, hasKey: true })).toContain("replace");
     expect(actionsOn(member({ role: "removed" }), admin)).toEqual(["replace"]);
   });
 

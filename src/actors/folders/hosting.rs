@@ -11,12 +11,17 @@ use super::Folders;
 use super::commands::Caller;
 use super::requests::{Later, refused};
 use super::serving::{Mark, Served, Server, Users};
-use crate::actors::messages::{ChangeHosting, HostedWanted, ReplicaCalled, ShownReplica};
+use crate::actors::messages::{
+    ChangeHosting, HostedWanted, ReplicaCalled, ShownReplica, ShownReplicas,
+};
 use crate::actors::send::to;
 use crate::alarms::Topic;
 use crate::folders::FolderId;
 use crate::folders::frame::FolderFrame;
+use crate::folders::replica::inheritance::{self, Inheritance};
+use crate::mesh::NodeId;
 use crate::mesh::access::Access;
+use crate::mesh::record::HEIRS;
 use crate::store::replicas::ReplicaStore;
 use crate::text::escape;
 use crate::wire::Frame;
@@ -29,6 +34,8 @@ const CONVERSATIONS_MAX: [usize; 2] = [256, 16];
 /// What the actor keeps for hosting.
 pub(super) struct Hosting {
     pub access: watch::Sender<Arc<Access>>,
+    /// What was last said to each heir on its present link.
+    pub heirs: BTreeMap<NodeId, Inheritance>,
     users: Users,
     slots: [Arc<Semaphore>; 2],
     /// The replicas that are being tidied, and whether each needs another round.
@@ -41,6 +48,7 @@ impl Default for Hosting {
         let slots = CONVERSATIONS_MAX.map(|max| Arc::new(Semaphore::new(max)));
         Hosting {
             access: watch::Sender::default(),
+            heirs: BTreeMap::new(),
             users: Users::default(),
             slots,
             tidying: BTreeMap::new(),
@@ -53,6 +61,7 @@ impl Folders {
     /// Tidies all replicas, now and regularly. A node without any sets no timer.
     pub(super) fn tend_hosted(&mut self, ctx: &mut Context<Self>) {
         self.report_hosted();
+        self.tell_heirs();
         for row in self.ports.hosted.rows().iter().filter(|row| row.hosted.directory().is_some()) {
             self.tidy_hosted(row.folder, ctx);
             if !std::mem::replace(&mut self.hosting.has_timer, true) {
@@ -78,6 +87,29 @@ impl Folders {
                 }
             },
         );
+    }
+
+    /// Tells each linked device which replicas it has inherited, if that has changed.
+    pub(super) fn tell_heirs(&mut self) {
+        let Some(roster) = self.hosting.access.borrow().roster.clone() else { return };
+        let graph = self.ports.graph.borrow().clone();
+        let heirs = roster.successors.values().chain(roster.retiring.values());
+        let rows = self.ports.hosted.rows();
+        for heir in heirs.filter(|_| !rows.is_empty()) {
+            let stored = rows.iter().filter(|row| row.hosted.directory().is_some());
+            let stored = stored.map(|row| (row.folder, &*row.hosted.name, row.hosted.from));
+            if self.links.contains_key(heir)
+                && graph.node(heir).is_some_and(|node| node.card.speaks(HEIRS))
+                && let Some(folders) = inheritance::for_peer(heir, &roster, stored)
+                && self.hosting.heirs.insert(*heir, folders.clone()).as_ref() != Some(&folders)
+            {
+                self.tell_peer(
+                    heir,
+                    "replicas",
+                    &Frame::Folders(FolderFrame::Inheritance(folders)),
+                );
+            }
+        }
     }
 
     /// Tells linked members of changes, and the user of failures.
@@ -157,9 +189,16 @@ impl Handler<HostedWanted> for Folders {
         let access = self.hosting.access.borrow();
         let shown = self.ports.hosted.rows().into_iter().map(|row| ShownReplica {
             is_shared: access.replicas().any(|(folder, id, _)| folder == row.folder.0 && id == me),
+            from_removed: access
+                .roster
+                .as_ref()
+                .is_some_and(|roster| roster.removed.contains(&row.hosted.from)),
             row,
         });
-        MessageResult(shown.collect())
+        MessageResult(ShownReplicas {
+            stored: shown.collect(),
+            inherited: self.core.inherited_replicas(),
+        })
     }
 }
 

@@ -4,6 +4,7 @@ use actix::Message;
 
 use super::Refused;
 use crate::folders::FolderId;
+use crate::folders::replica::inheritance::InheritedReplica;
 use crate::folders::replica::status::{ReplicaCommand, VerifyReport};
 use crate::mesh::{ConnId, NodeId};
 use crate::net::replica::Duplex;
@@ -49,12 +50,23 @@ pub struct ControlReplica {
 
 /// List the replicas that this node stores or is offered.
 #[derive(Debug, Message)]
-#[rtype(result = "Vec<ShownReplica>")]
+#[rtype(result = "ShownReplicas")]
 pub struct HostedWanted;
 
-/// One of them.
+/// The replicas that concern this node, apart from those of its own folders.
+#[derive(Clone, Debug, actix::MessageResponse)]
+pub struct ShownReplicas {
+    /// Those that it stores or is offered.
+    pub stored: Vec<ShownReplica>,
+    /// Those of a predecessor's folders that it lacks.
+    pub inherited: Vec<InheritedReplica>,
+}
+
+/// A replica that this node stores or is offered.
 #[derive(Clone, Debug)]
 pub struct ShownReplica {
+    /// Whether the node that has offered it is removed.
+    pub from_removed: bool,
     /// What the store knows.
     pub row: HostedRow,
     /// Whether the member list still names this node as a replica of the folder.

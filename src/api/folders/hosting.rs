@@ -49,6 +49,9 @@ pub struct HostedReplica {
     pub name: String,
     /// The node that offered it.
     pub from: FolderMember,
+    /// Whether that node has been removed since. Then the folder may have no member any more.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub from_removed: bool,
     /// Its directory.
     pub path: String,
     /// False once the folder is not shared with this node any more. It can still be recovered from here.
@@ -74,6 +77,18 @@ pub struct HostedReplica {
     /// For how many more seconds it holds.
     #[serde(default)]
     pub grace_s: Option<u32>,
+}
+
+/// A folder that a replaced device had, and that so far only an encrypted replica can give to its
+/// successor.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct InheritedFolder {
+    /// The folder's id, 32 hex digits.
+    pub id: String,
+    /// Its name; null until the replica has said it. Untrusted text until it is escaped.
+    pub name: Option<String>,
+    /// The device that stores it.
+    pub replica: FolderMember,
 }
 
 /// Body of `POST folders/hosted/set`. A missing value stays as it is.
@@ -201,7 +216,17 @@ pub(super) async fn change(
 }
 
 pub(super) async fn shown(context: &ApiContext) -> Result<Vec<ShownReplica>, Failure> {
-    ask("folders", &context.services.hosted, HostedWanted).await
+    Ok(ask("folders", &context.services.hosted, HostedWanted).await?.stored)
+}
+
+pub(super) async fn inherited(context: &ApiContext) -> Result<Vec<InheritedFolder>, Failure> {
+    let all = ask("folders", &context.services.hosted, HostedWanted).await?.inherited;
+    let described = all.into_iter().map(|one| InheritedFolder {
+        id: HEXLOWER.encode(&one.folder.0),
+        name: one.name.map(|name| directory_name(&name).to_owned()),
+        replica: labelled(one.replica, &context.view()),
+    });
+    Ok(described.collect())
 }
 
 /// The replicas that this node stores.
@@ -238,6 +263,7 @@ fn described(shown: &ShownReplica, view: &View) -> Option<HostedReplica> {
         id,
         name,
         from,
+        from_removed: shown.from_removed,
         path: hosted.directory()?.display().to_string(),
         shared: shown.is_shared,
         keep_s: hosted.state.keep_s,

@@ -38,6 +38,7 @@ async fn folders(context: web::Data<ApiContext>) -> Answer<Folders> {
         folders: current(&context).await?,
         offers: offers(&context).await?,
         replicas: hosted(&context).await?,
+        inherited: super::hosting::inherited(&context).await?,
     })
 }
 

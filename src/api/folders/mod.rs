@@ -38,8 +38,11 @@ pub use lookup::{FolderLookupError, find};
 pub use membership::{AddedFolder, AskFolder, AskLeaveFolder, LeftFolder};
 pub use notices::{FixAction, FolderFix, FolderNotice, NoticeKind, restore_command};
 
+pub use crate::folders::sharing::directory_name;
 pub use crate::text::quantity;
-pub use hosting::{AskHostedPolicy, AskLeaveHosted, AskPurgeHosted, HostedReplica};
+pub use hosting::{
+    AskHostedPolicy, AskLeaveHosted, AskPurgeHosted, HostedReplica, InheritedFolder,
+};
 pub use offers::{
     AcceptedFolder, AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, FolderOffer,
 };

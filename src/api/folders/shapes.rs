@@ -20,6 +20,9 @@ pub struct Folders {
     /// The encrypted replicas that this node stores.
     #[serde(default)]
     pub replicas: Vec<HostedReplica>,
+    /// The folders of a replaced device that this node neither has nor is offered.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub inherited: Vec<super::InheritedFolder>,
 }
 
 /// What a node may do in a folder.

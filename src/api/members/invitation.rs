@@ -63,6 +63,34 @@ pub struct Invitation {
     /// The limits of the invitation; absent without a member list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub terms: Option<IssuedInvitation>,
+    /// What it does to the device that it replaces; absent if it replaces none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replacement: Option<Replacement>,
+}
+
+/// What happens when an invitation that replaces a device is used.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Replacement {
+    /// Whether the old device is or was an admin.
+    pub was_admin: bool,
+    /// Whether the new device becomes an admin.
+    pub becomes_admin: bool,
+    /// Whether the old device stays a member until it leaves.
+    pub keeps_old: bool,
+    /// Whether a restart of this node revokes the invitation, because the recovery code is not
+    /// saved.
+    pub ends_at_restart: bool,
+}
+
+impl Replacement {
+    fn of(Issued { terms, succession, .. }: &Issued) -> Option<Replacement> {
+        terms.replaces.map(|_| Replacement {
+            was_admin: succession.was_admin,
+            becomes_admin: succession.becomes_admin,
+            keeps_old: succession.keeps_old,
+            ends_at_restart: succession.key.is_some(),
+        })
+    }
 }
 
 operations! {
@@ -97,7 +125,11 @@ async fn invite(context: web::Data<ApiContext>, body: web::Bytes) -> Answer<Invi
     let terms = terms.unwrap_or_default();
     check_settings(&context).await?;
     let issued = match members::report(&context).await?.list {
-        Some(list) => Some((list, members::invitations::issue(&context, &terms).await?)),
+        Some(_) => {
+            let issued = members::invitations::issue(&context, &terms).await?;
+            // The invitation may have begun a new list.
+            members::report(&context).await?.list.map(|list| (list, issued))
+        }
         None if terms == AskInvitation::default() => None,
         None => {
             return Err(refused(
@@ -217,6 +249,7 @@ async fn write(
         secret: Text::new(entrance.secret.expose()).map_err(|error| cannot(error.to_string()))?,
         places: List::first_of(places),
     };
+    let replacement = issued.as_ref().and_then(|(_, issued)| Replacement::of(issued));
     let (text, terms) = match issued {
         Some((list, issued)) => {
             let invitation::Invitation { network, places, .. } = line.clone();
@@ -236,6 +269,7 @@ async fn write(
     };
     answer(Invitation {
         terms,
+        replacement,
         network: entrance.network.clone(),
         has_secret: !entrance.secret.is_empty(),
         addrs: line.places.iter().map(ToString::to_string).collect(),

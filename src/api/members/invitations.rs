@@ -3,14 +3,15 @@
 use actix_web::web;
 
 use super::{
-    AskInvitation, AskRevoke, Invitations, IssuedInvitation, change, internal, listed, name, report,
+    AskInvitation, AskRevoke, Invitations, IssuedInvitation, change, internal, listed, name,
+    new_key, owner_key, report,
 };
 use crate::api::common::answers::{Answer, answer};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::Failure;
 use crate::api::operation::operations;
 use crate::members::invitation::{Issued, MemberInvitation, Terms, Token};
-use crate::members::{Command, Outcome};
+use crate::members::{Command, KeySource, Outcome};
 use crate::store::random_secret;
 use crate::text::typed::bare;
 
@@ -43,6 +44,18 @@ pub(in crate::api) async fn issue(
     if asked.unlimited && asked.uses.is_some() || asked.forever && asked.lifetime_s.is_some() {
         return Err(Failure::usage("a limit is both set and lifted", "omit one of the two"));
     }
+    let has_choices = asked.keep_old || asked.new_list || asked.recovery_code.is_some();
+    if has_choices && asked.replace.is_none() || asked.new_list && asked.recovery_code.is_some() {
+        return Err(Failure::usage(
+            "keep_old, and one of recovery_code and new_list, are options of replace",
+            "name the device to replace, and give at most one of the two",
+        ));
+    }
+    let key = match &asked.recovery_code {
+        Some(code) => KeySource::Code(owner_key(code)?),
+        None if asked.new_list => KeySource::NewList(new_key()?),
+        None => KeySource::Disk,
+    };
     let terms = Terms {
         uses: (!asked.unlimited).then(|| asked.uses.unwrap_or(1)),
         lifetime_ms: (!asked.forever)
@@ -55,7 +68,11 @@ pub(in crate::api) async fn issue(
     };
     let random = random_secret().map_err(internal)?;
     let token = Token(*random.first_chunk().expect("16 of 32 bytes"));
-    match change(context, what, Command::Invite { token, terms }).await? {
+    let command = match has_choices {
+        true => Command::InviteSuccessor { token, terms, key, keeps_old: asked.keep_old },
+        false => Command::Invite { token, terms },
+    };
+    match change(context, what, command).await? {
         Outcome::Invited(issued) => Ok(issued),
         _ => Err(internal("the invitation was not returned")),
     }

@@ -77,7 +77,7 @@ pub struct RecoveryCode {
 }
 
 /// Body of `POST invitation`. All fields need a member list.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AskInvitation {
     /// How many machines may join with it; 1 by default.
@@ -97,9 +97,19 @@ pub struct AskInvitation {
     /// The newcomer's name, in place of its label.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// The name or id of a machine whose name, grants and forwards pass to the newcomer. Its key is removed then.
+    /// The name or id of a machine whose name, role, folders, grants and forwards pass to the
+    /// newcomer. Its key is removed then, unless it is this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replace: Option<String>,
+    /// The replaced machine stays a member until it leaves, so that it can hand over its folders.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep_old: bool,
+    /// The recovery code, to replace an admin. This node becomes an admin too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery_code: Option<String>,
+    /// Reset the member list first, to replace an admin without the recovery code.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub new_list: bool,
 }
 
 /// Body of `POST invitations/revoke`.

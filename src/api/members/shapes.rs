@@ -39,6 +39,9 @@ pub struct Member {
     pub has_owner_key: bool,
     /// The name of the admin that let it in; null for the first admin.
     pub invited_by: Option<String>,
+    /// The node whose place it has taken; absent if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaces: Option<HexId>,
     /// Whether it is online.
     pub online: bool,
     /// When it was last online; null if this node has never seen it.
@@ -171,6 +174,22 @@ impl Members {
         self.members.iter().find(|member| member.id == self.me)
     }
 
+    /// The node whose place this one has taken.
+    pub fn predecessor(&self) -> Option<&Member> {
+        let old = self.own()?.replaces?;
+        self.members.iter().find(|member| member.id == old)
+    }
+
+    /// The member that has the place of this node now.
+    pub fn successor(&self) -> Option<&Member> {
+        let mut members = self.members.iter().filter(|member| member.role != MemberRole::Removed);
+        let replaced = |id: &HexId| self.members.iter().find(|one| one.id == *id)?.replaces;
+        members.find(|member| {
+            let predecessors = std::iter::successors(member.replaces, replaced);
+            predecessors.take(self.members.len()).any(|id| id == self.me)
+        })
+    }
+
     /// Whether this node was removed from the list.
     pub fn is_removed(&self) -> bool {
         self.own().is_some_and(|own| own.role == MemberRole::Removed)
@@ -211,6 +230,7 @@ impl Member {
             },
             has_owner_key: row.has_owner_key,
             invited_by: row.invited_by.map(|id| name(report, &id)),
+            replaces: row.replaces.map(HexId),
             online: row.online,
             last_contact_ms: seen.map(|contact| contact.seen_ms),
             version: seen.map(|contact| contact.version.to_string()),

@@ -68,6 +68,7 @@ fn seen() -> Scrape {
         settings: Some(setting_rows(&load(&Sources::default()).unwrap())),
         folders: Some(vec![samples::described_folder(samples::add_replica)]),
         hosted: Some(vec![HostedReplica {
+            from_removed: false,
             oldest_ms: None,
             former_keep_s: None,
             grace_s: None,

@@ -67,6 +67,7 @@ const REFUSALS: [(&str, &str, &str); 8] = [
     LogLine,
     Missed,
     OutboxEvent,
+    crate::api::peers::query::QueryResult,
     Whole
 )))]
 struct Shapes;

@@ -37,11 +37,12 @@ const KEEP_ALIVE: Duration = Duration::from_millis(500);
 operations! {
     /// Runs a query on the matching nodes, and streams the results as server-sent events
     ///
-    /// Each node has exactly one event `result`. The event `whole` follows the last one; without it, the report is
-    /// incomplete. This needs the API token; a browser session is not enough.
+    /// Each node has exactly one event `result`, whose data is a `QueryResult`. The event `whole`,
+    /// with the data `{}`, follows the last one; without it, the report is incomplete. This needs
+    /// the API token; a browser session is not enough.
     query: post "/api/v1/query" (AskQuery);
         [tag = "steer"]
-        200 "the results as they arrive" [content_type = "text/event-stream", body = QueryResult],
+        200 "the results as they arrive" [content_type = "text/event-stream", body = String],
         403 "the request has no API token",
         404 "a node in `to` is unknown", 409 "a node in `to` is ambiguous, banned or removed";
 }

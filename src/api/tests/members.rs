@@ -15,6 +15,7 @@ pub fn recovery_code() -> String {
 /// Gives the fake a list with two members called twin, and a removed node that was called bob too.
 pub fn enable(fake: &Fake) {
     let row = |n, name: &str, role, enforcement| MemberRow {
+        replaces: None,
         id: id(n),
         name: name.into(),
         role,
@@ -43,6 +44,7 @@ pub fn outcome(command: Command) -> Outcome {
             Outcome::Removed(Removal { name: "bob".into(), revoked: 1, ..Removal::default() })
         }
         Command::Invite { token, terms } => Outcome::Invited(Issued {
+            succession: Default::default(),
             token,
             terms,
             created_ms: 5,

@@ -355,7 +355,18 @@ answers!(ControlReplica, |fake, m| format!("replica {:?}", m.command), {
     let report = VerifyReport { files: 3, repaired: 1, ..VerifyReport::default() };
     fake.result(matches!(m.command, ReplicaCommand::Verify { .. }).then_some(report))
 });
-answers!(HostedWanted, |fake, _m| "hosted".into(), fake.hosted.lock().unwrap().clone());
+answers!(
+    HostedWanted,
+    |fake, _m| "hosted".into(),
+    crate::actors::messages::ShownReplicas {
+        stored: fake.hosted.lock().unwrap().clone(),
+        inherited: vec![crate::folders::replica::inheritance::InheritedReplica {
+            folder: crate::folders::FolderId([7; 16]),
+            name: Some("diary".into()),
+            replica: id(2),
+        }],
+    }
+);
 answers!(RelaysWanted, |_fake, _m| "relays".into(), samples::relays());
 answers!(FiguresWanted, |_fake, _m| "figures".into(), samples::figures());
 answers!(Shutdown, |_fake, m| format!("shutdown {} {}", m.why, m.leave), ());

@@ -40,7 +40,8 @@ Without a list, it contains the network's secret and never expires.
 Examples:
   kith invite
   kith invite --uses 20 --for 7d
-  kith invite --replace nas";
+  kith invite --replace nas
+  kith invite --replace laptop --recovery-code";
 
 /// The arguments of `kith members`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -181,9 +182,19 @@ pub struct InviteArgs {
     /// The new device's name [default: the name in its settings, or its host name]
     #[arg(long)]
     pub name: Option<String>,
-    /// The new device takes over the name, offered ports and forwards of WHO, whose key is removed
+    /// The new device takes over the name, role, folders, offered ports and forwards of WHO, whose
+    /// key is removed
     #[arg(long, value_name = "WHO")]
     pub replace: Option<String>,
+    /// WHO stays a member while it hands over its folders [default if WHO is this device]
+    #[arg(long, requires = "replace")]
+    pub keep_old: bool,
+    /// Read the recovery code from standard input, to replace an admin
+    #[arg(long, requires = "replace")]
+    pub recovery_code: bool,
+    /// Replace an admin without the recovery code, by starting a new member list
+    #[arg(long, requires = "replace", conflicts_with = "recovery_code")]
+    pub new_list: bool,
     /// List the invitations created on this device
     #[arg(long, conflicts_with_all = ["uses", "lifetime", "name", "replace", "revoke", "qr"])]
     pub list: bool,

@@ -1,5 +1,6 @@
 //! The arguments of `up`, `stop`, `logs` and the subcommands of `config`.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
@@ -52,6 +53,17 @@ pub struct RelaunchArgs {
     /// Start the service instead of a background process
     #[arg(long)]
     pub service: bool,
+}
+
+/// Arguments of `trial`: what the running daemon would give up.
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+pub struct TrialArgs {
+    /// Its state directory
+    pub running: PathBuf,
+    /// The address of its control API
+    pub api: SocketAddr,
+    /// Its other addresses
+    pub listening: Vec<SocketAddr>,
 }
 
 /// Arguments of `logs`.

@@ -86,7 +86,7 @@ pub fn doctor(flags: &Flags, args: &DoctorArgs, style: TerminalStyle) -> Result<
         show(&checks)?;
         return verdict(&checks);
     }
-    let flags = &super::daemon::or_own_node(flags);
+    let flags = &super::own_node::for_reading(flags);
     let (facts, client) = gather::gather(flags);
     let checks = checks::all(&facts);
     show(&checks)?;
@@ -131,7 +131,7 @@ pub fn shown(checks: &[Check], style: TerminalStyle) -> String {
         text += &format!("{}{gap}{name:<12}{what}\n", painted(word, result.color(), style));
         if !remedy.is_empty() {
             // The remedy is not wrapped, because it may be a command to copy.
-            let remedy = escape_to(remedy, LINE_COLUMNS_MAX);
+            let remedy = escape_to(remedy, crate::text::COMMAND_COLUMNS_MAX);
             let indent = if style.columns.is_some_and(|all| all < NARROW) { 4 } else { INDENT };
             text += &format!("{:indent$}try: {remedy}\n", "");
         }

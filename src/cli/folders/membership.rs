@@ -13,7 +13,7 @@ use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
 use crate::cli::table::sentence;
 use crate::cli::terminal_style::{TerminalStyle, print};
-use crate::text::in_shell;
+use crate::text::folder_argument;
 use crate::text::program::KITH;
 
 /// The directory that the daemon creates in every folder.
@@ -37,8 +37,8 @@ pub fn add(client: &Client, dir: &Path, mode: FolderMode) -> Result<(), CliError
     if !TerminalStyle::of_stdout().is_for_people() {
         return print(&format!("{}\n", added.ticket));
     }
-    let name = whole(client, &ask.path).map_or(ask.path, |folder| folder.name);
-    let next = format!("{KITH} folder share {} --with WHO", sentence(&in_shell(&name)));
+    let name = whole(client, &ask.path).map_or_else(|_| ask.path.clone(), |folder| folder.name);
+    let next = format!("{KITH} folder share {} --with WHO", folder_argument(&name, &ask.path));
     print(&format!("added {}; share it with: {next}\n", sentence(&name)))
 }
 

@@ -20,7 +20,7 @@ use crate::cli::terminal_style::print;
 use crate::cli::time_zone::local_zone;
 use crate::store::replicas::ReplicaError;
 use crate::text::program::KITH;
-use crate::text::{in_shell, quantity, size};
+use crate::text::{device_argument, folder_argument, quantity, size};
 
 /// How long the folders may take to learn of a removal.
 const REMOVAL_KNOWN_IN: Duration = Duration::from_secs(1);
@@ -48,7 +48,7 @@ pub fn verify(client: &Client, args: &VerifyArgs) -> Result<(), CliError> {
 
 /// None if a verification has found nothing to give up.
 fn cost_of_giving_up(replica: &ReplicaResult) -> Option<String> {
-    let name = sentence(&in_shell(&replica.label));
+    let name = device_argument(&replica.label, replica.id.0);
     let gaps = [ReplicaError::Incomplete, ReplicaError::Undecryptable];
     if gaps.iter().any(|gap| replica.error == Some(gap.to_string())) {
         return Some(format!(
@@ -76,6 +76,19 @@ pub fn new_codes(done: &ReplicaResults) -> String {
 /// Replaces the recovery codes that a removed device has made, and advises on the others. The
 /// removal has succeeded, whatever the folders say.
 pub fn after_removal(client: &Client) -> Result<(), CliError> {
+    for folder in renew_exposed_codes(client)? {
+        let name = folder_argument(&folder.name, folder.key());
+        print(&format!(
+            "{name} gets a new key at the next contact with its encrypted replica; to be sure of that now: {KITH} folder rekey {name}\n  \
+             add --new-code if the removed device has had the recovery code\n"
+        ))?;
+    }
+    Ok(())
+}
+
+/// Replaces the recovery codes that a removed device has made. Returns the other folders that have
+/// replicas.
+pub fn renew_exposed_codes(client: &Client) -> Result<Vec<Folder>, CliError> {
     let needs_code =
         |member: &MemberProgress| member.replica.as_ref().is_some_and(|one| one.needs_code);
     let mut folders = Vec::new();
@@ -86,17 +99,11 @@ pub fn after_removal(client: &Client) -> Result<(), CliError> {
             .then_some(()))
     });
     if let Err(error) = listed {
-        return print(&format!("cannot list the encrypted replicas: {}\n", error.in_short()));
+        print(&format!("cannot list the encrypted replicas: {}\n", error.in_short()))?;
+        return Ok(Vec::new());
     }
-    for folder in &folders {
-        let name = sentence(&in_shell(&folder.name));
-        if !folder.replicas().any(needs_code) {
-            print(&format!(
-                "{name} gets a new key at the next contact with its encrypted replica; to be sure of that now: {KITH} folder rekey {name}\n  \
-                 add --new-code if the removed device has had the recovery code\n"
-            ))?;
-            continue;
-        }
+    for folder in folders.extract_if(.., |folder| folder.replicas().any(needs_code)) {
+        let name = folder_argument(&folder.name, folder.key());
         print(&format!(
             "the encrypted replica of {name} needs a new recovery code, because a removed device knows the old one\n"
         ))?;
@@ -117,7 +124,7 @@ pub fn after_removal(client: &Client) -> Result<(), CliError> {
             print_note(&format!("{}; {outlook}", error.in_short()));
         }
     }
-    Ok(())
+    Ok(folders)
 }
 
 pub fn control(client: &Client, args: &ReplicaArgs, action: ReplicaAction) -> Result<(), CliError> {

@@ -6,10 +6,12 @@ use super::membership::{MARKER, warn_of_disk};
 use super::naming::{SANDBOXED, absolute, around, is_missing, whole};
 use super::recover::CODE_TITLE;
 use super::{call_and_print, replicas};
+use crate::api::folders::directory_name;
 use crate::api::folders::{
     AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, AskShareFolder, AskUnshareFolder,
     FolderAccess, FolderOffer, FolderShared, ShareOutcome, quantity,
 };
+use crate::api::members::MemberRole;
 use crate::api::op;
 use crate::cli::args::{AcceptArgs, OneFolder, ReplicaPolicy, ShareArgs};
 use crate::cli::client::Client;
@@ -17,11 +19,11 @@ use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
 use crate::cli::members::prompt;
 use crate::cli::send::recipients::rejoined;
-use crate::cli::table::{folder_members, hosted_policy, sentence};
+use crate::cli::table::{self, folder_members, hosted_policy, sentence};
 use crate::cli::terminal_style::{TerminalStyle, print};
 use crate::store::unix_ms;
 use crate::text::program::{KITH, PROGRAM};
-use crate::text::{escape, in_shell};
+use crate::text::{device_argument, escape, folder_argument, in_shell};
 
 const CODE_ADVICE: &str = "Keep it away from your devices and from the replica. It is not shown again, and nothing else can\n\
                            recover the folder once your devices are lost. Encrypted replicas have had no independent audit.";
@@ -70,9 +72,11 @@ fn unrestricted(
             ![access, FolderAccess::ReadWrite, FolderAccess::Encrypted].contains(current)
         }) {
             Some(current) => print_note(&format!(
-                "{who} stays {} in {name}; to change that: {KITH} folder share {name} --with {who}",
+                "{} stays {} in {name}; to change that: {KITH} folder share {name} --with {}",
+                escape(who),
                 current.as_str(),
-                name = in_shell(&known.name),
+                device_argument(who, id.0),
+                name = folder_argument(&known.name, folder),
             )),
             None => kept.push(who.clone()),
         }
@@ -133,7 +137,7 @@ fn outcomes(done: &FolderShared, access: FolderAccess) -> String {
             ShareOutcome::Offered => {
                 let next = format!(
                     "to join it, run there: {PROGRAM} folder accept {}",
-                    escape(&in_shell(&done.name))
+                    in_shell(directory_name(&done.name))
                 );
                 format!("offered {name} to {who}, {access}; {next}\n")
             }
@@ -200,6 +204,9 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
         replicas::hosted(client, &folder.offer.id)?
             .map_or(Ok(()), |replica| print(&hosted_policy(&replica)))?;
     }
+    if !args.json {
+        take_over(client)?;
+    }
     let new = done.folders.iter().filter(|folder| !folder.offer.upgrade && !folder.offer.encrypted);
     let mut paths = new.filter_map(|folder| folder.path.as_deref());
     if let Some(path) = paths.clone().find(|path| is_missing(&Path::new(path).join(MARKER))) {
@@ -230,6 +237,18 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
     Ok(())
 }
 
+/// On a device that has replaced another: renews the recovery codes that the old one knows, and
+/// names the folders that are still missing.
+fn take_over(client: &Client) -> Result<(), CliError> {
+    // Older daemons have no member list.
+    let Ok(list) = client.call(&op::list_members()) else { return Ok(()) };
+    let Some(own) = list.own().filter(|own| own.replaces.is_some()) else { return Ok(()) };
+    if own.role == MemberRole::Admin {
+        replicas::renew_exposed_codes(client)?;
+    }
+    print(&table::inherited(&client.call(&op::folders())?.inherited))
+}
+
 /// Warns of each offer whose name is that of a directory with files in it. Asks only if a person reads the output.
 fn confirm_new_directories(client: &Client, wanted: Option<&str>) -> Result<(), CliError> {
     for offer in client.call(&op::folders())?.offers {
@@ -237,8 +256,8 @@ fn confirm_new_directories(client: &Client, wanted: Option<&str>) -> Result<(), 
             !offer.upgrade && !offer.encrypted && wanted.is_none_or(|text| offer.answers_to(text));
         let dir = Path::new(".").join(&offer.name);
         if is_wanted && dir.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
-            let name = sentence(&in_shell(&offer.name));
-            let dir = sentence(&in_shell(dir.display()));
+            let name = in_shell(&offer.name);
+            let dir = in_shell(dir.display());
             let warning = format!(
                 "{dir} is not empty, so {} gets a new directory with a number. To sync {dir} itself, and send its files to the \
                  other devices, use instead: {KITH} folder accept {name} {dir} --merge",

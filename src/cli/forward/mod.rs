@@ -1,6 +1,7 @@
 //! `kith forward` and `kith offer`.
 
 mod ssh;
+mod ssh_line;
 mod stdio;
 
 use std::io::Write;
@@ -19,7 +20,7 @@ use crate::api::requests::{
 use crate::streams::forward_spec::node_and_port;
 use crate::streams::offer::Offer;
 use crate::text::program::{KITH, PROGRAM};
-use crate::text::{escape, in_shell};
+use crate::text::{device_argument, escape};
 
 /// `kith forward`: connects a port of this machine, or standard input and output, with a port of another node.
 pub fn forward(flags: &Flags, args: &ForwardArgs) -> Result<(), CliError> {
@@ -96,9 +97,12 @@ pub fn offer(flags: &Flags, args: &OfferArgs, style: TerminalStyle) -> Result<()
     }
     let to = audience(&to);
     let until = if saved { "" } else { " until kith stops (no state directory)" };
+    let id = client.call(&op::status())?.id.0;
+    // For ssh, what comes before `@` is a user.
+    let node = if node.contains('@') { id.short() } else { device_argument(&node, id) };
     let next = match port {
-        super::ssh::SSH_PORT => format!("{PROGRAM} ssh {}", escape(&in_shell(&node))),
-        _ => format!("{PROGRAM} forward LOCAL_PORT {}:{port}", escape(&node)),
+        super::ssh::SSH_PORT => format!("{PROGRAM} ssh {node}"),
+        _ => format!("{PROGRAM} forward LOCAL_PORT {node}:{port}"),
     };
     print(&format!(
         "offering {service} as port {port} to {to}{until}\non the other device: {next}\n"

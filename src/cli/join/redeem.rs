@@ -141,10 +141,7 @@ impl NodeKey {
     /// The error for an invitation that would admit nobody, because this key is a member.
     pub fn already_member(&self, why: &str, invitation: &MemberInvitation) -> CliError {
         let connect = invitation.places.first().map(|place| {
-            format!(
-                ", and if it finds no members, {KITH} connect {}",
-                in_shell(escape(&place.to_string()))
-            )
+            format!(", and if it finds no members, {KITH} connect {}", in_shell(place))
         });
         let remedy = format!(
             "if this disk is a copy of another device, {}; then use the same invitation again. Otherwise it needs no \

@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal};
 use std::time::Duration;
 
-use super::{last_admin, prompt};
+use super::{last_admin, prompt, succession};
 use crate::api::members::{AskRemoveMember, Member, MemberRole, Members};
 use crate::api::op;
 use crate::api::requests::Rejoin;
@@ -16,7 +16,7 @@ use crate::cli::terminal_style::{TerminalStyle, print};
 use crate::cli::{daemon, ssh};
 use crate::mesh::peers::REFUSED_AS_REMOVED;
 use crate::text::program::{KITH, PROGRAM};
-use crate::text::{escape, in_shell};
+use crate::text::{device_argument, escape};
 
 /// How long to wait until another device shows that it knows of the removal.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
@@ -26,22 +26,23 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
 /// A removal is permanent, and released versions made none. So a script gets one only with `--yes`.
 pub fn leave(flags: &Flags, args: LeaveArgs) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
-    ssh::confirm_departure(flags, args.yes)?;
+    ssh::confirm_departure(flags, |warning| prompt::warn_unless_unattended(warning, args.yes))?;
     let list = client.call(&op::list_members());
     let shared = list.as_ref().ok().filter(|list| has_others(list));
     let is_attended = TerminalStyle::of_stdout().is_for_people() && io::stdin().is_terminal();
     if is_attended && shared.is_none() && list.as_ref().is_ok_and(|list| list.own().is_some()) {
-        let why = "this is its only device".into();
-        let remedy = format!("to stop kith: {KITH} down");
-        return Err(CliError::new(Exit::Failed, "cannot leave the network", why, &remedy));
+        prompt::say(&format!(
+            "warning: leaving ends the network, because this is its only device; {KITH} down only stops kith\n"
+        ));
+        if !args.yes && prompt::ask_unless_unattended("Leave the network?")? == Some(false) {
+            return Err(prompt::unconfirmed());
+        }
     }
     let own = shared.and_then(Members::own);
     if let Some((list, own)) = shared.zip(own)
         && (args.yes || is_attended)
+        && (own.role == MemberRole::Removed || remove_self(&client, list, own, args)?)
     {
-        if own.role != MemberRole::Removed {
-            remove_self(&client, list, own, args)?;
-        }
         let other = await_confirmation(&client, own)?;
         client.stop(&op::leave())?;
         return print(&format!(
@@ -51,7 +52,7 @@ pub fn leave(flags: &Flags, args: LeaveArgs) -> Result<(), CliError> {
             escape(&other)
         ));
     }
-    last_admin::confirm_listed(list.as_ref(), args.yes || !is_attended)?;
+    last_admin::confirm_listed(list.as_ref(), true)?;
     let leaving = client.stop(&op::leave())?.body()?;
     let outlook = match own.map(|own| own.role) {
         Some(MemberRole::Removed) => "This device was already removed from the network.".into(),
@@ -68,12 +69,13 @@ fn has_others(list: &Members) -> bool {
     list.members.iter().any(|member| member.id != list.me && member.role != MemberRole::Removed)
 }
 
+/// Returns false if nobody answers the question.
 fn remove_self(
     client: &Client,
     list: &Members,
     own: &Member,
     args: LeaveArgs,
-) -> Result<(), CliError> {
+) -> Result<bool, CliError> {
     let ask = AskRemoveMember {
         who: own.id.0.to_string(),
         recovery_code: args.recovery_code.then(prompt::recovery_code).transpose()?,
@@ -82,13 +84,26 @@ fn remove_self(
         dry_run: true,
     };
     client.reply(&op::remove_member(&ask))?;
-    last_admin::confirm_listed(Ok(list), true)?;
+    match list.successor() {
+        Some(successor) => prompt::say(&succession::unfinished_handover(client, successor)?),
+        None => last_admin::confirm_listed(Ok(list), true)?,
+    }
     let plan = format!(
         "This removes {} from the network, permanently. Unsynced changes and unsent messages will not be sent.\n",
         escape(&own.name)
     );
-    prompt::confirm(args.yes, &plan, "Leave the network?")?;
-    client.reply(&op::remove_member(&AskRemoveMember { dry_run: false, ..ask })).map(drop)
+    if !args.yes {
+        prompt::say(&plan);
+        match prompt::ask_unless_unattended("Leave the network?")? {
+            Some(true) => {}
+            Some(false) => return Err(prompt::unconfirmed()),
+            None => return Ok(false),
+        }
+    }
+    if own.has_owner_key && own.role != MemberRole::Admin && list.successor().is_some() {
+        succession::surrender_key(client)?;
+    }
+    client.reply(&op::remove_member(&AskRemoveMember { dry_run: false, ..ask })).map(|_| true)
 }
 
 /// The name of a device that knows of the removal. It shows that by refusing this one.
@@ -101,7 +116,7 @@ fn await_confirmation(client: &Client, own: &Member) -> Result<String, CliError>
             "it is recorded here, and kith keeps running to tell the first device that it reaches";
         let remedy = format!(
             "run {KITH} leave again later, or on an admin: {PROGRAM} remove {}",
-            in_shell(&own.name)
+            device_argument(&own.name, own.id.0)
         );
         CliError::new(
             Exit::TimedOut,

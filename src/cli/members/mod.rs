@@ -4,6 +4,7 @@ pub(super) mod last_admin;
 mod leave;
 pub(super) mod prompt;
 mod remove;
+pub(super) mod succession;
 
 pub use self::leave::leave;
 pub use self::remove::remove;

@@ -1,14 +1,20 @@
 //! Asks the user for confirmation and for the recovery code.
 
 use std::io::{self, BufRead, IsTerminal, Read, Write};
+use std::time::Duration;
 
 use crate::cli::error::{CliError, Exit};
 use crate::cli::paste;
 use crate::members::OwnerKey;
+use crate::os::timeout::within;
 use crate::text::pasted::find;
 
 /// Maximum length of an answer.
 const ANSWER_BYTES_MAX: u64 = 4096;
+/// After this time without an answer, a terminal counts as unattended.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
+
+const CONTINUE: &str = "Continue anyway?";
 
 /// Writes to stderr.
 pub fn say(text: &str) {
@@ -36,16 +42,48 @@ pub fn agrees(question: &str) -> Result<bool, CliError> {
         return Ok(false);
     }
     say(&format!("{question} [y/N] "));
-    Ok(matches!(read()?.trim().to_lowercase().as_str(), "y" | "yes"))
+    Ok(is_yes(&read()?))
+}
+
+fn is_yes(line: &str) -> bool {
+    matches!(line.trim().to_lowercase().as_str(), "y" | "yes")
+}
+
+/// Asks a question that released versions did not ask. None if nobody answers, as on the terminal
+/// of a script.
+pub fn ask_unless_unattended(question: &str) -> Result<Option<bool>, CliError> {
+    if !io::stdin().is_terminal() {
+        return Ok(None);
+    }
+    say(&format!("{question} [y/N] "));
+    let line = within(ANSWER_TIMEOUT, read).transpose()?.filter(|line| !line.is_empty());
+    if line.is_none() {
+        say("\nno answer, so this goes on as in a script\n");
+    }
+    Ok(line.as_deref().map(is_yes))
 }
 
 /// Prints a warning. On a terminal, fails unless the user wants to go on or has passed `--yes`; a script goes on.
 pub fn warn(warning: &str, yes: bool) -> Result<(), CliError> {
     say(&format!("warning: {warning}\n"));
-    if yes || !io::stdin().is_terminal() || agrees("Continue anyway?")? {
+    if yes || !io::stdin().is_terminal() || agrees(CONTINUE)? {
         return Ok(());
     }
-    Err(CliError::new(Exit::Failed, "nothing was changed", "it was not confirmed".into(), ""))
+    Err(unconfirmed())
+}
+
+/// Like [`warn`], but also goes on if nobody answers.
+pub fn warn_unless_unattended(warning: &str, yes: bool) -> Result<(), CliError> {
+    say(&format!("warning: {warning}\n"));
+    if !yes && ask_unless_unattended(CONTINUE)? == Some(false) {
+        return Err(unconfirmed());
+    }
+    Ok(())
+}
+
+/// The error after the answer no.
+pub fn unconfirmed() -> CliError {
+    CliError::new(Exit::Failed, "nothing was changed", "it was not confirmed".into(), "")
 }
 
 /// Shows a plan, and fails unless the user confirms it or has passed `--yes`.

@@ -5,12 +5,14 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::SystemTime;
 
 use super::preflight;
 use crate::actors::messages::Refused;
 use crate::api::RestartCheck;
 use crate::cli::args::Flags;
 use crate::cli::error::CliError;
+use crate::cli::own_node::ENVIRONMENT_FILE;
 use crate::os::program;
 use crate::settings::load;
 use crate::text::program::KITH;
@@ -21,12 +23,24 @@ pub struct InPlaceRestart {
     flags: Flags,
     state_dir: Option<PathBuf>,
     program: io::Result<PathBuf>,
+    /// When the file with the variables of a system service was changed, as of the start.
+    environment: Option<SystemTime>,
+}
+
+/// Only systemd may read that file, and only when it starts the service.
+fn environment_changed(flags: &Flags) -> Option<SystemTime> {
+    flags.sources().config_dir?.join(ENVIRONMENT_FILE).metadata().ok()?.modified().ok()
 }
 
 impl InPlaceRestart {
     /// Call this when the daemon starts: after an upgrade, the path of its program is no longer known.
     pub fn prepare(flags: &Flags, state_dir: Option<PathBuf>) -> InPlaceRestart {
-        InPlaceRestart { flags: flags.clone(), state_dir, program: program::path() }
+        InPlaceRestart {
+            flags: flags.clone(),
+            state_dir,
+            program: program::path(),
+            environment: environment_changed(flags),
+        }
     }
 
     /// Runs the program again in this process. Returns only on failure.
@@ -48,6 +62,9 @@ impl InPlaceRestart {
                     .into()
             }
             _ if !program::CAN_REPLACE => format!("on this system, run {KITH} restart instead"),
+            _ if environment_changed(&self.flags) != self.environment => {
+                format!("the service's variables have changed; as root, run {KITH} restart instead")
+            }
             Err(error) => format!("cannot find its program: {error}"),
             Ok(path) => return Ok(path),
         };

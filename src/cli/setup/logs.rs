@@ -28,13 +28,11 @@ pub fn logs(flags: &Flags, args: &LogsArgs) -> Result<(), CliError> {
         return print_file(&dir, args);
     }
     let runner = Runner::of(&node)?;
-    let is_system =
-        || node.environment.is_some() || !node.file.exists() && daemon::system_service_answers();
-    let command = match runner.active_service() {
-        Some(unit) => journal(unit, false, args.lines, args.follow),
-        None if is_system() => journal("kith.service", true, args.lines, args.follow),
-        None => None,
-    };
+    let own = runner.foreign_unit().map(|unit| (unit.name, !unit.of_user));
+    let user = || runner.active_service().map(|unit| (unit.to_owned(), false));
+    let unit = own.or_else(|| Some((node.unit()?, true))).or_else(user);
+    let command =
+        unit.and_then(|(unit, of_system)| journal(&unit, of_system, args.lines, args.follow));
     if let Some(command) = command {
         return run(command);
     }

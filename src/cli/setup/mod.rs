@@ -1,7 +1,7 @@
 //! `up`, `restart`, `stop`, `down`, `logs` and `uninstall`: setting up a node and keeping it running.
 //!
 //! Reading order: `up` (the steps), `profile` (the configuration), `runner` (service or background process),
-//! `preflight` and `restart` (replacing a running daemon), `logs`.
+//! `preflight` and `restart` (replacing a running daemon), `system` (the system service), `logs`.
 
 mod in_place;
 mod logs;
@@ -9,12 +9,14 @@ mod preflight;
 mod profile;
 mod restart;
 mod runner;
+mod system;
 mod up;
 
 pub use self::in_place::InPlaceRestart;
 pub use self::logs::logs;
 pub use self::preflight::{listen_problem, listen_warning, warn_of_listen_address};
 pub use self::restart::{relaunch, restart};
+pub use self::system::trial;
 pub use self::up::up;
 
 use self::runner::Runner;
@@ -28,6 +30,7 @@ use super::{daemon, ssh};
 use crate::api::op;
 use crate::os::service::TRAITS;
 use crate::store::log_file::LOG_FILE;
+use crate::text::in_shell;
 use crate::text::program::{KITH, PROGRAM};
 
 /// Whether `up` has started this node before.
@@ -45,7 +48,7 @@ pub fn stop(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
 
 /// Stops the node, and keeps it from starting at boot.
 pub fn down(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
-    let node = existing_node(flags)?;
+    let node = user_node(flags)?;
     ssh::confirm_stop(&node.flags, args.yes)?;
     let runner = Runner::of(&node)?;
     let state = if runner.disable()? { "stopped" } else { "not running" };
@@ -59,7 +62,7 @@ pub fn down(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
 
 /// Stops the node and removes its service. Deletes none of the user's data.
 pub fn uninstall(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
-    let node = existing_node(flags)?;
+    let node = user_node(flags)?;
     ssh::confirm_stop(&node.flags, args.yes)?;
     super::members::last_admin::confirm_stored(&node, args.yes)?;
     let runner = Runner::of(&node)?;
@@ -88,10 +91,10 @@ pub fn uninstall(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
     print(&text)
 }
 
-/// Like [`user_node`], for a command that creates no node: fails if there is no such node.
+/// The node for a command that creates none: fails if there is no such node.
 fn existing_node(flags: &Flags) -> Result<OwnNode, CliError> {
-    let node = user_node(flags, "disable --now")?;
-    if node.file.exists() || daemon::state_dir(&node.flags).is_some_and(|dir| dir.exists()) {
+    let node = OwnNode::existing(flags)?;
+    if node.exists() {
         return Ok(node);
     }
     let why = format!("{} does not exist", shown(&node.file));
@@ -100,25 +103,21 @@ fn existing_node(flags: &Flags) -> Result<OwnNode, CliError> {
     Err(CliError::new(Exit::NoDaemon, "no node is set up", why, &remedy))
 }
 
-/// The node that the flags name. Refuses the system service, for which `systemctl ACTION` does the job.
-fn user_node(flags: &Flags, action: &str) -> Result<OwnNode, CliError> {
-    let node = OwnNode::existing(flags)?;
-    if !is_system_service(flags, &node) {
-        return Ok(node);
-    }
-    let remedy = format!(
-        "run {PROGRAM} as your own user, or manage the system service with: systemctl {action} kith"
-    );
-    Err(CliError::usage(
-        "this node is a system service",
-        "this command manages only user services",
-        &remedy,
-    ))
-}
-
-/// Whether the flags mean the system service. `node`: the node that they name among the user's own.
-fn is_system_service(flags: &Flags, node: &OwnNode) -> bool {
-    let is_named = flags.config.is_some() || flags.profile.is_some();
-    node.environment.is_some()
-        || !is_named && !node.file.exists() && daemon::system_service_answers()
+/// Like [`existing_node`], for a command that disables the service, which kith must have installed.
+fn user_node(flags: &Flags) -> Result<OwnNode, CliError> {
+    let node = existing_node(flags)?;
+    let (unit, option) = match node.unit() {
+        Some(unit) => (unit, ""),
+        None => match Runner::of(&node)?.foreign_unit() {
+            Some(unit) => (unit.name, if unit.of_user { " --user" } else { "" }),
+            None => return Ok(node),
+        },
+    };
+    let what = if option.is_empty() {
+        "this node is a system service"
+    } else {
+        "this node has its own unit"
+    };
+    let remedy = format!("stop it with: systemctl{option} disable --now {}", in_shell(unit));
+    Err(CliError::usage(what, "this command manages only the services of kith up", &remedy))
 }

@@ -22,15 +22,20 @@ use crate::text::program::KITH;
 /// Fails if the node is running, and could not start again.
 pub fn check(node: &OwnNode) -> Result<(), CliError> {
     let loaded = node.settings()?;
+    if node.environment.is_some() {
+        return super::system::check(node);
+    }
+    if super::runner::Runner::of(node).is_ok_and(|runner| runner.foreign_unit().is_some()) {
+        // That daemon may have another user, and checks the rest itself.
+        return Ok(());
+    }
     let Ok(running) = daemon::find(&node.flags) else { return Ok(()) };
     let Some(client) = daemon::answering(&node.flags) else { return Ok(()) };
     let listening = client.call(&op::status())?.listen;
     check_settings(&loaded, &listening, running.addr)?;
-    match &loaded.state_dir {
-        // The directories of a system service belong to another user.
-        Some(dir) if node.environment.is_none() => check_state(dir, running.dir.as_deref()),
-        _ => Ok(()),
-    }
+    let Some(dir) = &loaded.state_dir else { return Ok(()) };
+    check_new_state(dir, running.dir.as_deref())?;
+    LogFile::open(dir, Streams::Shared).map(drop).map_err(|error| unusable_state(dir, &error))
 }
 
 /// Fails if the addresses or the key are unusable. The old daemon gives up `listening` and `control`.
@@ -117,21 +122,24 @@ fn check_key(loaded: &Loaded) -> Result<(), CliError> {
     identity.map_err(|error| unusable(format!("cannot load the key of this device: {error}")))
 }
 
-fn check_state(dir: &Path, in_use: Option<&Path>) -> Result<(), CliError> {
-    let failed =
-        |why: &dyn std::fmt::Display| unusable(format!("cannot use {}: {why}", shown(dir)));
+/// Fails if the state directory is another one than `in_use`, and cannot be used.
+pub fn check_new_state(dir: &Path, in_use: Option<&Path>) -> Result<(), CliError> {
     let real = |dir: &Path| crate::os::canonical(dir).ok();
     if real(dir) != in_use.and_then(real) || !dir.exists() {
-        StateDir::open(dir).map_err(|error| failed(&error))?;
+        StateDir::open(dir).map_err(|error| unusable_state(dir, &error))?;
     }
-    LogFile::open(dir, Streams::Shared).map(drop).map_err(|error| failed(&error))
+    Ok(())
 }
 
-fn unusable(why: String) -> CliError {
+fn unusable_state(dir: &Path, why: &dyn std::fmt::Display) -> CliError {
+    unusable(format!("cannot use {}: {why}", shown(dir)))
+}
+
+pub fn unusable(why: String) -> CliError {
     let remedy = format!("fix the cause, for example with {KITH} config set KEY VALUE");
     refused(why, &remedy)
 }
 
-fn refused(why: String, remedy: &str) -> CliError {
+pub fn refused(why: String, remedy: &str) -> CliError {
     CliError::new(Exit::Failed, "kith keeps running, because it could not start again", why, remedy)
 }

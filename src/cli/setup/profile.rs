@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
 
+use super::runner::Runner;
 use crate::api::op;
 use crate::api::requests::Setting;
 use crate::cli::args::Flags;
@@ -71,6 +72,10 @@ pub fn save_transient(node: OwnNode) -> Result<OwnNode, CliError> {
 /// which may be the network's secret.
 pub fn check_running(node: &OwnNode) -> Result<(), CliError> {
     let Some(client) = daemon::answering(&node.flags) else { return Ok(()) };
+    if Runner::of(node)?.foreign_unit().is_some() {
+        // Its restart keeps the arguments and the environment.
+        return Ok(());
+    }
     let stored = node.settings()?;
     let running = client.call(&op::config().with("origin", true))?.settings;
     let lost = running.iter().find(|setting| {

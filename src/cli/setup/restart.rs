@@ -1,44 +1,63 @@
 //! `restart`, and the process that carries out every restart.
 
 use super::runner::Runner;
-use super::{existing_node, is_system_service, preflight, profile};
-use crate::cli::args::{Flags, RelaunchArgs};
+use super::up::{start, warn_if_open};
+use super::{existing_node, preflight, profile, system};
+use crate::cli::args::{Flags, RelaunchArgs, UpArgs};
+use crate::cli::daemon;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
 use crate::cli::own_node::OwnNode;
 use crate::cli::terminal_style::print;
-use crate::cli::{daemon, ssh};
-use crate::os::{program, service};
+use crate::os::program;
+use crate::store::book_db::BOOK_FILE;
 use crate::store::lock_holder::lock_holder;
 use crate::store::log_file::{LogFile, Streams};
 
-/// Runs `restart`.
-pub fn restart(flags: &Flags) -> Result<(), CliError> {
-    if is_system_service(flags, &OwnNode::existing(flags)?) {
-        return restart_system_service(flags);
+/// Completes the checks of a restart, and says how much they tell.
+fn rehearse(node: &OwnNode) -> Result<&'static str, CliError> {
+    const PARTLY: &str = "the settings are valid; only a restart can check the rest\n";
+    if daemon::answering(&node.flags).is_none() {
+        return Ok(PARTLY);
     }
+    if node.environment.is_none() {
+        let runner = Runner::of(node)?;
+        if runner.foreign_unit().is_some() {
+            return Ok(PARTLY);
+        }
+        profile::check_running(node)?;
+        runner.check_program()?;
+    }
+    Ok("kith could start again\n")
+}
+
+/// Runs `restart`.
+pub fn restart(flags: &Flags, dry_run: bool) -> Result<(), CliError> {
     let node = existing_node(flags)?;
-    if daemon::state_dir(&node.flags).and_then(|dir| lock_holder(&dir)) == Some(1) {
+    let dir = daemon::state_dir(&node.flags).unwrap_or_default();
+    if lock_holder(&dir) == Some(1) {
         let why = "it is the main process of a container, which would end with it".into();
         return Err(CliError::new(Exit::Failed, "cannot restart", why, "restart the container"));
     }
     preflight::check(&node)?;
+    if dry_run {
+        return print(rehearse(&node)?);
+    }
+    if node.environment.is_some() {
+        system::restart(&node)?;
+        print("kith has restarted as a system service\n")?;
+        return daemon::answering(&node.flags)
+            .map_or(Ok(()), |client| warn_if_open(&node, &client));
+    }
+    if !dir.join(BOOK_FILE).exists() {
+        // A node that has never run has no network yet, and would admit anyone.
+        let no_service = !Runner::of(&node)?.has_unit();
+        return start(node, None, &UpArgs { no_service, ..UpArgs::default() });
+    }
     let node = profile::save_transient(node)?;
     profile::check_running(&node)?;
-    print(&format!("kith {}\n", Runner::of(&node)?.restart()?))
-}
-
-/// systemd completes the restart whatever becomes of this process.
-fn restart_system_service(flags: &Flags) -> Result<(), CliError> {
-    let node = OwnNode::system(flags)?;
-    preflight::check(&node)?;
-    ssh::announce_restart(&node.flags);
-    let directory = node.environment.as_deref().and_then(|file| file.parent()?.file_name());
-    service::restart_system_service(directory.unwrap_or("kith".as_ref())).map_err(|error| {
-        let what = "cannot restart the system service";
-        CliError::new(Exit::Failed, what, error.to_string(), "run this command as root")
-    })?;
-    print("kith has restarted as a system service\n")
+    print(&format!("kith {}\n", Runner::of(&node)?.restart()?))?;
+    daemon::answering(&node.flags).map_or(Ok(()), |client| warn_if_open(&node, &client))
 }
 
 /// Replaces the running daemon. This process leaves its terminal first, because that may hang on an ssh connection

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf, absolute};
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use sha2::{Digest, Sha256};
 
@@ -18,16 +18,17 @@ use crate::cli::letters::print_note;
 use crate::cli::own_node::{HOME, OwnNode, user_config_dir};
 use crate::cli::program_name::selecting_flags;
 use crate::cli::{daemon, ssh};
+use crate::os::inspect::SystemdUnit;
 use crate::os::places;
 use crate::os::program::{self, Background};
 use crate::os::service::{
-    Autostart, Installed, Launch, Manager, ServiceError, TRAITS, UserService,
+    Autostart, Installed, Launch, Manager, ServiceError, TRAITS, UserService, supervisor_of,
 };
 use crate::settings::{known_by, process_environment};
 use crate::store::lock_holder::lock_holder;
 use crate::store::log_file::{LogFile, Streams};
-use crate::text::in_shell;
 use crate::text::program::KITH;
+use crate::text::{escape, in_shell};
 
 /// How long a start may take. A large folder index on a slow disk needs most of it.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
@@ -37,6 +38,12 @@ const RELAUNCH_TIMEOUT: Duration = Duration::from_secs(300);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Number of log lines shown after a failed start.
 const FAILURE_LINES: usize = 6;
+
+/// The command that has systemd do something with a unit.
+pub fn unit_command(unit: &SystemdUnit, action: &str) -> String {
+    let option = if unit.of_user { " --user" } else { "" };
+    format!("systemctl{option} {action} {}", in_shell(&unit.name))
+}
 
 /// Starts and stops one node.
 pub struct Runner<'a> {
@@ -71,11 +78,24 @@ impl<'a> Runner<'a> {
         self.service.is_active(manager).then(|| self.service.name())
     }
 
+    /// The unit that runs the daemon, if it is not this node's user service.
+    pub fn foreign_unit(&self) -> Option<SystemdUnit> {
+        let pid = lock_holder(daemon::find(&self.node.flags).ok()?.dir.as_deref()?)?;
+        supervisor_of(pid).filter(|unit| !unit.of_user || unit.name != self.service.name())
+    }
+
     /// Makes sure that the current program runs with the current configuration. Returns a client, and words that
     /// complete "is running".
     pub fn start(&self, as_service: bool) -> Result<(Client, String), CliError> {
         let dir = profile::state_dir(&self.node.settings()?)?.to_owned();
         preflight::check(self.node)?;
+        if let Some(unit) = self.foreign_unit() {
+            let mut client = Client::to(daemon::find(&self.node.flags)?);
+            if !self.is_current(&client, &dir, true)? {
+                client = self.restart_in_place(&unit)?;
+            }
+            return Ok((client, format!("as your service {}", escape(&unit.name))));
+        }
         let Some(manager) = self.manager.as_ref().filter(|_| as_service) else {
             return Ok((self.run_in_background(&dir)?, self.background_advice(as_service)));
         };
@@ -111,12 +131,36 @@ impl<'a> Runner<'a> {
         if self.running(&dir)?.is_none() {
             return Ok(format!("is running {}", self.start(self.has_unit())?.1));
         }
+        if let Some(unit) = self.foreign_unit() {
+            self.restart_in_place(&unit)?;
+            return Ok(format!("has restarted as your service {}", escape(&unit.name)));
+        }
         let manager = self.manager.as_ref().filter(|manager| self.service.is_active(manager));
         self.relaunch(&dir, manager)?;
         Ok(match manager {
             Some(_) => format!("has restarted as the {} {}", TRAITS.service, self.service.name()),
             None => "has restarted in the background".into(),
         })
+    }
+
+    /// Has the daemon check its settings and run its program again. Its unit sees no exit.
+    fn restart_in_place(&self, unit: &SystemdUnit) -> Result<Client, CliError> {
+        let uptime = || {
+            let client = daemon::answering(&self.node.flags)?;
+            Some((client.call(&op::status()).ok()?.uptime_s, client))
+        };
+        // Only the uptime tells the new daemon from the old one, and it counts whole seconds.
+        let old = poll(ANSWER_TIMEOUT, || Ok(uptime().filter(|(seconds, _)| *seconds >= 2)))?;
+        let (_, old) = old.ok_or_else(not_ready)?;
+        ssh::announce_restart(&self.node.flags);
+        let begun = Instant::now();
+        old.reply(&op::restart()).map_err(|error| {
+            let remedy = format!("to restart it unchecked: {}", unit_command(unit, "restart"));
+            preflight::refused(error.words().1, &remedy)
+        })?;
+        let is_new = |(seconds, _): &(u64, Client)| *seconds <= begun.elapsed().as_secs();
+        let new = poll(RELAUNCH_TIMEOUT, || Ok(uptime().filter(is_new)))?;
+        new.map(|(_, client)| client).ok_or_else(not_ready)
     }
 
     /// Words that complete "is running" for a daemon without a service.
@@ -187,6 +231,13 @@ impl<'a> Runner<'a> {
             }),
             (None, None) => self.start_background(dir),
         }
+    }
+
+    /// Fails if the user service is running, and its program could not start.
+    pub fn check_program(&self) -> Result<(), CliError> {
+        let manager = self.manager.as_ref().filter(|manager| self.service.is_active(manager));
+        let program = manager.and_then(|manager| self.service.program(manager));
+        program.map_or(Ok(()), |program| preflight::check_program(&program, &self.node.flags))
     }
 
     /// Has a process of its own replace the running daemon, because this one may end with the daemon.

@@ -2,15 +2,18 @@
 
 use std::time::Duration;
 
-use super::runner::Runner;
-use super::{preflight, profile, user_node};
+use super::runner::{Runner, unit_command};
+use super::{preflight, profile, system};
 use crate::api::members::Members;
 use crate::api::op;
 use crate::api::shapes::LinkWord;
-use crate::cli::args::{Flags, UpArgs};
+use crate::cli::args::{Flags, RunFlags, UpArgs};
 use crate::cli::client::{Client, poll};
 use crate::cli::error::{CliError, Exit};
+use crate::cli::join::Line;
 use crate::cli::letters::print_note;
+use crate::cli::members::succession;
+use crate::cli::own_node::{HOME, OwnNode};
 use crate::cli::terminal_style::print;
 use crate::cli::{daemon, join};
 use crate::text::escape;
@@ -28,30 +31,59 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
     let invitation = args.invitation.as_deref().map(join::read_invitation).transpose()?;
     let mut flags = flags.clone();
     flags.running.port = args.port.or(flags.running.port);
-    let node = user_node(&flags, "enable --now")?;
+    start(OwnNode::to_start(&flags)?, invitation.as_ref(), args)
+}
+
+/// Writes the configuration that a node needs before its start.
+fn prepare(node: OwnNode, creates_network: bool, args: &UpArgs) -> Result<OwnNode, CliError> {
+    if node.environment.is_some() {
+        let Flags { set, running, .. } = &node.flags;
+        if args.no_service || !set.is_empty() || *running != RunFlags::default() {
+            let why = "it takes no settings from this command";
+            let remedy = format!(
+                "change them with {KITH} config set KEY VALUE; for a node of your own, add -p {HOME}"
+            );
+            return Err(CliError::usage("this node is a system service", why, &remedy));
+        }
+        return preflight::check(&node).map(|()| node);
+    }
     preflight::check(&node)?;
     let node = profile::save_transient(node)?;
     profile::check_running(&node)?;
-    let runner = Runner::of(&node)?;
-    if invitation.is_none() {
+    if creates_network {
         profile::create_network_if_new(&node)?;
     }
-    profile::choose_port(&node)?;
-    if let Some(invitation) = &invitation {
-        let is_running = || daemon::answering(&node.flags).is_some();
+    profile::choose_port(&node).map(|()| node)
+}
+
+/// Does the work of `up` for this node.
+pub fn start(node: OwnNode, invitation: Option<&Line>, args: &UpArgs) -> Result<(), CliError> {
+    let node = prepare(node, invitation.is_none(), args)?;
+    let is_running = || daemon::answering(&node.flags).is_some();
+    let own_unit = Runner::of(&node).ok().and_then(|runner| runner.foreign_unit());
+    let run = || match (&node.environment, &own_unit) {
+        (Some(_), _) => system::start(&node),
+        // A daemon that is started here would keep that unit from starting.
+        (None, Some(unit)) if !is_running() => {
+            let remedy = format!("start it with: {}", unit_command(unit, "start"));
+            Err(CliError::new(Exit::Failed, "your service is stopped", String::new(), &remedy))
+        }
+        (None, _) => Runner::of(&node)?.start(!args.no_service),
+    };
+    if let Some(invitation) = invitation {
         let was_running = is_running();
         let entered = node.enter(invitation, args.replace, "up");
         // Waiting to be dialled stops the daemon.
         if entered.is_err()
             && was_running
             && !is_running()
-            && let Err(error) = runner.start(!args.no_service)
+            && let Err(error) = run()
         {
             print_note(&format!("warning: kith is stopped now: {}", error.in_short()));
         }
         entered?;
     }
-    let (client, how) = runner.start(!args.no_service)?;
+    let (client, how) = run()?;
     let is_new = profile::finish_network(&node, &client)?;
     if is_new {
         print("created a private network\n")?;
@@ -60,7 +92,10 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
     let members = member_list(&client)?;
     let name = members.own().map_or(&status.label, |own| &own.name);
     print(&format!("{} ({}) is running {how}\n", escape(name), status.id.0.short()))?;
-    for problem in &members.problems {
+    // The steps below change what is left to do for a device that has replaced another.
+    let is_successor =
+        invitation.is_some() && members.own().is_some_and(|own| own.replaces.is_some());
+    for problem in members.problems.iter().filter(|_| !is_successor) {
         print_note(&format!("warning: {problem}"));
     }
     if members.is_removed() && invitation.is_none() {
@@ -68,18 +103,15 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
     }
     if invitation.is_some() {
         let peers = wait_for_peers(&client, join::connect_command(&node.settings()?))?;
-        return print(&format!("connected to {peers}\n"));
+        print(&format!("connected to {peers}\n"))?;
+        return succession::arrive(&client);
     }
     if lacks_own_entry(&members) {
         print_note(
             "the member list has not arrived yet, so the other devices may know this one by another name",
         );
     }
-    if members.list.is_none() && node.settings()?.settings.network.secret.is_empty() {
-        print_note(&format!(
-            "warning: this network has no secret or member list, so anyone who can reach it may join; to close it: {KITH} members enable"
-        ));
-    }
+    warn_if_open(&node, &client)?;
     if is_new {
         print(&format!(
             "in case you lose this device, save the recovery code: {KITH} members recovery-code\n"
@@ -87,6 +119,17 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
     }
     if client.call(&op::peers())?.peers.is_empty() {
         print(&format!("to add a device: {KITH} invite\n"))?;
+    }
+    Ok(())
+}
+
+/// Warns if the network admits anyone.
+pub fn warn_if_open(node: &OwnNode, client: &Client) -> Result<(), CliError> {
+    let has_no_secret = node.settings()?.settings.network.secret.is_empty();
+    if has_no_secret && client.call(&op::list_members())?.list.is_none() {
+        print_note(&format!(
+            "warning: this network has no secret or member list, so anyone who can reach it may join; to close it: {KITH} members enable"
+        ));
     }
     Ok(())
 }

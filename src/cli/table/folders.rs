@@ -1,8 +1,8 @@
 //! Formats the status of synced folders.
 
 use super::folder_sharing::offers;
-use super::replicas::{hosted_replicas, replica_lines};
-use super::{Cell, Column, SENTENCE_COLUMNS_MAX, Table, ago, sentence};
+use super::replicas::{hosted_replicas, inherited, replica_lines};
+use super::{Cell, Column, Table, ago, sentence};
 use crate::api::folders::{
     Folder, FolderNotice, FolderState, Folders, LostVersion, MemberPresence, NoticeKind, Reverted,
     quantity,
@@ -11,7 +11,7 @@ use crate::cli::terminal_style::TerminalStyle;
 use crate::store::folders::SKIPPED_MAX;
 use crate::text::program::KITH;
 use crate::text::typed::folded;
-use crate::text::{escape, size, tame};
+use crate::text::{COMMAND_COLUMNS_MAX, escape, size, tame};
 
 /// Maximum number of files that are listed for each folder, if all folders are shown.
 const FILES_SHOWN: usize = 3;
@@ -41,6 +41,7 @@ pub fn folders(all: &Folders, style: TerminalStyle) -> String {
         (!all.folders.is_empty()).then(|| overview(&by_name(&all.folders), FILES_SHOWN, style)),
         (!all.replicas.is_empty()).then(|| hosted_replicas(&all.replicas, style)),
         (!all.offers.is_empty()).then(|| offers(&all.offers, style)),
+        (!all.inherited.is_empty()).then(|| inherited(&all.inherited)),
     ];
     match Vec::from_iter(tables.into_iter().flatten()) {
         none if none.is_empty() => format!("no folders; {KITH} folder add DIR creates one\n"),
@@ -169,7 +170,7 @@ fn notice_lines(folder: &Folder, notice: &FolderNotice) -> String {
 
 /// A suggested command, safe to print. Its arguments keep their shell quoting.
 pub(super) fn command(text: &str) -> String {
-    tame(text, SENTENCE_COLUMNS_MAX)
+    tame(text, COMMAND_COLUMNS_MAX)
 }
 
 fn members(folder: &Folder, now_ms: u64, style: TerminalStyle) -> String {
@@ -277,6 +278,7 @@ mod tests {
     #[test]
     fn files_that_wait_or_are_left_out_are_named() {
         let all = Folders {
+            inherited: Vec::new(),
             offers: Vec::new(),
             replicas: Vec::new(),
             folders: vec![folder("notes"), folder("photos")],
@@ -329,7 +331,12 @@ mod tests {
     fn a_healthy_folder_takes_one_row() {
         let healthy = described_folder(|shown| shown.skipped.clear());
         let text = folders(
-            &Folders { offers: Vec::new(), replicas: Vec::new(), folders: vec![healthy] },
+            &Folders {
+                offers: Vec::new(),
+                replicas: Vec::new(),
+                inherited: Vec::new(),
+                folders: vec![healthy],
+            },
             TerminalStyle::default(),
         );
         assert_eq!(text.lines().count(), 2, "{text}");
@@ -343,14 +350,19 @@ mod tests {
             shown.row.stopped = Some(Stop::RootMissing);
             shown.skipped.clear();
         });
-        let all = Folders { offers: Vec::new(), replicas: Vec::new(), folders: vec![missing] };
+        let all = Folders {
+            offers: Vec::new(),
+            replicas: Vec::new(),
+            inherited: Vec::new(),
+            folders: vec![missing],
+        };
         insta::assert_snapshot!(folders(&all, TerminalStyle::default()), @r#"
         NAME   PATH                    STATE    FILES  SIZE     WITH
         notes  /srv/bob's node status  missing  1204   310 MiB  bob   1 conflict copy
           ! notes: stopped, because its directory is missing: it was moved, emptied or unmounted
-              to use its new location: kith folder move '/srv/bob'\''s node status' DIR
-              to download it again: kith folder revert '/srv/bob'\''s node status'
-              to delete its files on all members: kith folder confirm '/srv/bob'\''s node status'
+              to use its new location: kith folder move "/srv/bob's node status" DIR
+              to download it again: kith folder revert "/srv/bob's node status"
+              to delete its files on all members: kith folder confirm "/srv/bob's node status"
         "#);
     }
 

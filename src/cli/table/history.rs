@@ -297,7 +297,7 @@ mod tests {
         no history has the exact version of 1 file; an older one is used
         could not query bob; more versions may exist there
         the history on bob cannot tell the state at that time
-        replaced 2 existing files; to undo that: kith folder restore '/srv/bob'\''s notes' --at 2027-01-15T08:00:00.120Z
+        replaced 2 existing files; to undo that: kith folder restore "/srv/bob's notes" --at 2027-01-15T08:00:00.120Z
         "#);
     }
 }

@@ -35,7 +35,7 @@ pub use letters::{
     empty, inbox, letter, letters, plain_inbox, pushed, recipient, relays, sent, turned,
 };
 pub use members::{invitations, members, removal, removal_plan, validity};
-pub use replicas::{hosted_policy, hosted_replicas, replica_results};
+pub use replicas::{hosted_policy, hosted_replicas, inherited, replica_results};
 pub use route::{path, ping};
 pub use vocabulary::{activity, connection, device_state, reach};
 
@@ -280,7 +280,7 @@ fn health(status: &Status, style: TerminalStyle) -> String {
     };
     let mut text = format!("{} ({}) is {word}\n", label(&status.label), status.id.0.short());
     for problem in &status.problems {
-        text += &format!("  ! {}\n", sentence(problem));
+        text += &format!("  ! {}\n", escape_to(problem, crate::text::COMMAND_COLUMNS_MAX));
     }
     text
 }

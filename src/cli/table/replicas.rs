@@ -1,11 +1,13 @@
 //! Formats encrypted replicas.
 
 use super::{Column, Table, ago, local_time, sentence};
-use crate::api::folders::{Folder, HostedReplica, ReplicaAction, ReplicaResults, ReplicaVerified};
+use crate::api::folders::{
+    Folder, HostedReplica, InheritedFolder, ReplicaAction, ReplicaResults, ReplicaVerified,
+};
 use crate::cli::terminal_style::TerminalStyle;
 use crate::cli::time_zone::local_zone;
 use crate::text::program::KITH;
-use crate::text::{escape, in_shell, quantity, size};
+use crate::text::{device_argument, escape, in_shell, quantity, size};
 
 const HOSTED: [Column; 7] = [
     Column::new("REPLICA").cut(8),
@@ -43,7 +45,8 @@ pub fn hosted_replicas(all: &[HostedReplica], style: TerminalStyle) -> String {
         };
         table.row([
             name.clone().into(),
-            escape(&replica.from.label).into(),
+            (escape(&replica.from.label) + if replica.from_removed { " (removed)" } else { "" })
+                .into(),
             state.into(),
             usage(replica.bytes, replica.max_bytes).into(),
             replica.room_bytes.map_or("-".into(), size).into(),
@@ -74,9 +77,25 @@ pub fn hosted_policy(replica: &HostedReplica) -> String {
     ) + &shortening(replica).unwrap_or_default()
 }
 
+/// Names the folders of a replaced device that only a replica can give to this one.
+pub fn inherited(all: &[InheritedFolder]) -> String {
+    let describe = |folder: &InheritedFolder| {
+        let replica = device_argument(&folder.replica.label, folder.replica.id.0);
+        let name = folder.name.as_deref().map_or_else(|| "a folder".into(), escape);
+        let dir = folder.name.as_ref().map_or_else(|| "DIR".into(), in_shell);
+        format!(
+            "! {name} of the replaced device has an encrypted replica on {}, and no device has offered it so far\n  \
+             if no other device has it, get it with its recovery code: {KITH} folder recover {replica} {dir}\n  \
+             then go on with that replica: {KITH} folder rejoin {replica} {dir}\n",
+            escape(&folder.replica.label)
+        )
+    };
+    all.iter().map(describe).collect()
+}
+
 /// What a shorter history will delete, while that can be taken back.
 fn shortening(replica: &HostedReplica) -> Option<String> {
-    let name = escape(&in_shell(&replica.name));
+    let name = in_shell(&replica.name);
     let hours = quantity(replica.grace_s?.div_ceil(3_600).into(), "hour");
     let (new, duration) = (keep(replica.keep_s.into()), keep(replica.former_keep_s?));
     let oldest = replica.oldest_ms.map(|ms| local_time(ms.cast_signed(), &local_zone()));

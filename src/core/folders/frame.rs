@@ -19,6 +19,7 @@ use super::index::BUCKETS;
 use super::key::FolderId;
 use super::layout::Part;
 use super::removal::Accepted;
+use super::replica::inheritance::Inheritance;
 use super::sharing::{Offer, OfferReply};
 use super::state::{DISMISSALS_MAX, Dismissal};
 use crate::mesh::NodeId;
@@ -224,6 +225,9 @@ pub enum FolderFrame {
         /// The folder.
         folder: FolderId,
     },
+    /// The folders that the sender stores as an encrypted replica for devices that the receiver has
+    /// replaced. Only for peers whose card says [`HEIRS`](crate::mesh::record::HEIRS).
+    Inheritance(Inheritance),
 }
 
 impl FolderFrame {
@@ -249,6 +253,7 @@ impl FolderFrame {
             | FolderFrame::Nope { .. }
             | FolderFrame::Release
             | FolderFrame::ReplicaChanged { .. }
+            | FolderFrame::Inheritance(_)
             | FolderFrame::BlindJoin { .. }
             | FolderFrame::Offer(_)
             | FolderFrame::EndOffer { .. }

@@ -61,6 +61,7 @@ use self::index::Index;
 pub use self::key::{FolderId, FolderKey};
 use self::link_budget::LinkBudget;
 use self::peer::{Peer, Peers};
+use self::replica::inheritance::{Inheritance, InheritedReplica};
 pub use self::requests::FOLDER_REQUEST;
 use self::requests::{Request, Requests};
 use self::restore::Refusal;
@@ -112,6 +113,8 @@ pub struct Folders {
     links: LinkBudget,
     farewells: Farewells,
     sharing: Sharing,
+    /// What each replica has said that it stores for the predecessors of this node.
+    inheritances: BTreeMap<NodeId, Inheritance>,
     folders: BTreeMap<FolderId, Folder>,
     requests: Requests,
     uploads: Uploads,
@@ -139,6 +142,7 @@ impl Folders {
             links: LinkBudget::default(),
             farewells: Farewells::default(),
             sharing: Sharing::default(),
+            inheritances: BTreeMap::new(),
             folders: BTreeMap::new(),
             requests: Requests::new(limits.download),
             uploads: Uploads::new(&limits),
@@ -385,6 +389,14 @@ impl Folders {
         }
     }
 
+    /// The replicas of a predecessor's folders that this node neither has nor is offered.
+    pub fn inherited_replicas(&self) -> Vec<InheritedReplica> {
+        let offered = BTreeSet::from_iter(self.offers().iter().map(|row| row.offer.key.id()));
+        let mut all = replica::inheritance::of(&self.home.me, &self.access, &self.inheritances);
+        all.retain(|one| !self.folders.contains_key(&one.folder) && !offered.contains(&one.folder));
+        all
+    }
+
     fn set_access(&mut self, access: Arc<Access>, out: &mut Vec<Effect>) {
         if let Some(name) = access.name(&self.home.me) {
             self.home.label = Text::first_of(name);
@@ -399,6 +411,7 @@ impl Folders {
             }
         }
         self.access = access;
+        self.inheritances.retain(|replica, _| self.access.permits(replica));
         self.sharing.access_changed(&self.peers);
     }
 
@@ -563,6 +576,7 @@ impl Folders {
                     folder.member_dismissed(&peer, &dismissals, turn)
                 });
             }
+            FolderFrame::Inheritance(folders) => drop(self.inheritances.insert(peer, folders)),
             FolderFrame::ReplicaChanged { folder } => {
                 self.tell(folder, out, |folder, _| folder.replicas.refresh(Some(&peer)))
             }

@@ -8,7 +8,8 @@ use super::membership::unique_name;
 use super::presence::{Contact, Enforcement, list_of};
 use super::saving::Waiter;
 use super::statement::{Admit, Charter, Name, Signed, Statement};
-use super::{Command, Effect, Members, Outcome, OwnerKey, Refusal};
+use super::succession::names_former_admin;
+use super::{Command, Effect, KeySource, Members, Outcome, OwnerKey, Refusal, Succession};
 use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
 use crate::text::escape;
@@ -30,6 +31,7 @@ impl Members {
                 | Command::Reset { .. }
                 | Command::Accept(_)
                 | Command::Return(_)
+                | Command::InviteSuccessor { key: KeySource::NewList(_), .. }
         );
         let result = match command {
             _ if self.saving.is_crowded() => Err(Refusal::Busy),
@@ -63,7 +65,12 @@ impl Members {
             Command::Replica { folder, member, keys } => {
                 self.set_replica(folder, member, keys, out)
             }
-            Command::Invite { token, terms } => self.invite(token, terms),
+            Command::Invite { token, terms } => {
+                self.invite((token, terms), KeySource::Disk, false, out)
+            }
+            Command::InviteSuccessor { token, terms, key, keeps_old } => {
+                self.invite((token, terms), key, keeps_old, out)
+            }
             Command::Revoke(id) => self.revoke(&id),
             Command::ExportKey => self.export_key(),
             Command::DeleteKey(key) => self.delete_key(&key, out),
@@ -155,7 +162,11 @@ impl Members {
 
     /// Carries the members over, with their former names, predecessors and folder roles. Any member may do this, because
     /// all admins and the owner key may be lost, and because the new list counts only where a person accepts it.
-    fn reset(&mut self, key: OwnerKey, out: &mut Vec<Effect>) -> Result<Outcome, Refusal> {
+    pub(super) fn reset(
+        &mut self,
+        key: OwnerKey,
+        out: &mut Vec<Effect>,
+    ) -> Result<Outcome, Refusal> {
         let old = self.list()?;
         let roster = old.roster();
         if !roster.members.contains_key(&self.me) {
@@ -174,6 +185,7 @@ impl Members {
                 || entry.statement.as_replica_key().is_some()
         });
         let statements: Vec<Statement> = carried
+            .filter(|entry| !names_former_admin(&entry.statement) || old.is_by_owner(entry))
             .map(|entry| entry.statement.clone())
             .chain(removed)
             .chain(old.replicas_to_carry(&roster))
@@ -190,7 +202,10 @@ impl Members {
         let charter =
             Charter { generation: 1, admins, key_holder: Some(self.me), kept: List::default() };
         let crypto = &*self.home.crypto;
-        let signed = statements.iter().map(|statement| Signed::new(id, statement, crypto));
+        let signed = statements.iter().map(|statement| match names_former_admin(statement) {
+            true => Signed::new(id, statement, &key),
+            false => Signed::new(id, statement, crypto),
+        });
         let signed = signed.chain([Signed::new(id, &Statement::Charter(charter), &key)]);
         let mut list = MemberList::new(id);
         list.merge(signed.map(|signed| (signed, self.now_ms())), crypto);
@@ -279,31 +294,37 @@ impl Members {
         self.sign(&[Statement::Folder { folder, id, serial, role }], out)
     }
 
-    /// Whether a newcomer may take the place of this node.
-    pub(super) fn check_replaceable(&self, id: &NodeId) -> Result<(), Refusal> {
-        if self.is_admin(id) {
-            Err(Refusal::ReplacesAdmin)
-        } else if self.list()?.admits().any(|admit| admit.replaces == Some(*id)) {
-            Err(Refusal::AlreadyReplaced)
-        } else if self.is_member(id) || self.is_removed(id) {
-            Ok(())
-        } else {
-            Err(Refusal::NotMember)
+    fn invite(
+        &mut self,
+        (token, terms): (Token, Terms),
+        key: KeySource,
+        keeps_old: bool,
+        out: &mut Vec<Effect>,
+    ) -> Result<Outcome, Refusal> {
+        if let Some(old) = terms.replaces {
+            return self.invite_successor((token, terms), old, key, keeps_old, out);
         }
+        self.administered()?;
+        self.check_terms(&terms)?;
+        self.issue(token, terms, Succession::default())
     }
 
-    fn invite(&mut self, token: Token, terms: Terms) -> Result<Outcome, Refusal> {
-        self.administered()?;
+    pub(super) fn check_terms(&self, terms: &Terms) -> Result<(), Refusal> {
         self.check_room()?;
         if terms.uses != Some(1) && (terms.name.is_some() || terms.replaces.is_some()) {
             return Err(Refusal::NotReusable);
         }
-        if let Some(old) = &terms.replaces {
-            self.check_replaceable(old)?;
-        }
-        if let Some(name) = &terms.name {
-            self.check_name_is_free(name, terms.replaces.as_ref())?;
-        }
+        let name = terms.name.as_ref();
+        name.map_or(Ok(()), |name| self.check_name_is_free(name, terms.replaces.as_ref()))
+    }
+
+    /// Records an invitation whose terms have been checked.
+    pub(super) fn issue(
+        &mut self,
+        token: Token,
+        terms: Terms,
+        succession: Succession,
+    ) -> Result<Outcome, Refusal> {
         let created_ms = self.now_ms();
         if self.invitations.len() >= INVITATIONS_MAX {
             let ended =
@@ -318,6 +339,7 @@ impl Members {
             revoked: false,
             fresh: true,
             expired: false,
+            succession,
         };
         self.invitations.push(issued.clone());
         self.plan_review();

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::list::{Entry, MemberList, Merged};
 use super::replicas::after_undo;
 use super::statement::{Charter, Signed, Statement, StatementId};
+use super::succession::former_admin;
 use super::{Effect, Members, Outcome, OwnerKey, Refusal, Removal};
 use crate::mesh::NodeId;
 use crate::mesh::access::Roster;
@@ -18,11 +19,16 @@ impl Members {
         self.owner_keys.iter().find(|key| key.list() == list)
     }
 
+    /// The other member that has the owner key on its disk.
+    pub(super) fn key_holder(&self) -> Option<NodeId> {
+        let holder = self.list.as_ref()?.charter()?.key_holder;
+        holder.filter(|id| *id != self.me && self.is_member(id))
+    }
+
     /// The key from a recovery code, or else the one on this disk.
-    fn owner_key(&self, given: Option<OwnerKey>) -> Result<OwnerKey, Refusal> {
+    pub(super) fn owner_key(&self, given: Option<OwnerKey>) -> Result<OwnerKey, Refusal> {
         let list = self.list()?;
-        let holder = list.charter().and_then(|charter| charter.key_holder);
-        let holder = holder.filter(|id| *id != self.me && self.is_member(id));
+        let holder = self.key_holder();
         match given.or_else(|| self.own_key().cloned()) {
             Some(key) if key.list() == list.id() => Ok(key),
             Some(_) => Err(Refusal::WrongKey),
@@ -31,7 +37,7 @@ impl Members {
     }
 
     /// The next charter. It keeps what former admins have signed so far, unless `is_void` says otherwise.
-    fn next_charter(
+    pub(super) fn next_charter(
         &self,
         admins: Vec<NodeId>,
         is_void: impl Fn(&Entry) -> bool,
@@ -145,6 +151,7 @@ impl Members {
             let charter = Statement::Charter(self.next_charter(admins, is_void)?);
             let sign = |statement: &Statement| Signed::new(list.id(), statement, &key);
             let mut statements = vec![sign(&charter), sign(&remove)];
+            statements.extend(self.is_admin(&id).then(|| sign(&former_admin(id))));
             let (after, _) = self.with_statements(list, &statements);
             statements.extend(after_undo(id, &list.roster(), &after.roster()).iter().map(sign));
             statements

@@ -8,6 +8,7 @@ use super::invitation::{Issued, Terms, Token};
 use super::owner_key::OwnerKey;
 use super::saved::Saved;
 use super::statement::{ADMINS_MAX, ListId, Name, Signed};
+use super::succession::KeySource;
 use crate::mesh::NodeId;
 use crate::mesh::access::{Access, FolderRole, Hold, ReplicaKeys, Roster};
 use crate::mesh::view::View;
@@ -192,6 +193,17 @@ pub enum Command {
         /// Its terms.
         terms: Terms,
     },
+    /// Like [`Command::Invite`], with choices about the device that it replaces.
+    InviteSuccessor {
+        /// A new secret.
+        token: Token,
+        /// Its terms.
+        terms: Terms,
+        /// The owner key, with which the new device can become an admin.
+        key: KeySource,
+        /// Whether the old device stays a member until it leaves.
+        keeps_old: bool,
+    },
     /// Revoke the invitation with this id.
     Revoke(String),
     /// Return the owner key.
@@ -294,9 +306,10 @@ pub enum Refusal {
     /// The node was removed.
     #[error("it was removed, and its key cannot return")]
     Removed,
-    /// An admin cannot be replaced.
-    #[error("it is an admin; remove or demote it first")]
-    ReplacesAdmin,
+    /// Replacing an admin needs the owner key, which this other member may have.
+    #[error("it is an admin, so this needs the owner key: {}add --recovery-code; if the code is lost too, add \
+         --new-list", .0.as_ref().map_or_else(String::new, |name| format!("run it on {name}, or ")))]
+    ReplacesAdmin(Option<String>),
     /// This node has replaced that list by another one.
     #[error(
         "this node has replaced that list, and its removals would be lost; accept the current list on the other devices, or use --force"

@@ -9,6 +9,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 
+use super::Succession;
 use super::frame::{Redemption, Rejection};
 use super::statement::{ListId, Name, hash};
 use crate::mesh::NodeId;
@@ -112,6 +113,9 @@ pub struct Issued {
     /// Whether it is known to have expired, whatever the clock says now. A mark on the list stores this.
     #[serde(skip)]
     pub expired: bool,
+    /// What it does to the device that it replaces.
+    #[serde(skip)]
+    pub succession: Succession,
 }
 
 impl Issued {
@@ -133,6 +137,12 @@ impl Issued {
         } else {
             Ok(())
         }
+    }
+
+    /// What a restart leaves of it. Without its owner key, it could not do what it has promised.
+    pub(super) fn to_save(&self) -> Issued {
+        let revoked = self.revoked || self.succession.key.is_some();
+        Issued { revoked, succession: Succession::default(), ..self.clone() }
     }
 
     pub(super) fn is_exhausted(&self) -> bool {

@@ -217,12 +217,8 @@ impl Members {
         }));
     }
 
-    /// The name and the predecessor that an invitation gives a newcomer, if it admits the newcomer now.
-    fn check_invitation(
-        &self,
-        token: &Token,
-        newcomer: &NodeId,
-    ) -> Result<(Option<Name>, Option<NodeId>), Rejection> {
+    /// The invitation with this secret, if it admits the newcomer now.
+    fn check_invitation(&self, token: &Token, newcomer: &NodeId) -> Result<&Issued, Rejection> {
         let issued = self
             .invitations
             .iter()
@@ -235,16 +231,10 @@ impl Members {
         }
         self.administered().map_err(|_| Rejection::NotAdmin)?;
         self.check_room().map_err(|_| Rejection::Full)?;
-        let replaces = issued.terms.replaces;
-        if let Some(old) = &replaces {
-            self.check_replaceable(old).map_err(|_| Rejection::Revoked)?;
+        if let Some(old) = &issued.terms.replaces {
+            self.key_for_successor(issued, old).map_err(|_| Rejection::Revoked)?;
         }
-        let name = issued
-            .terms
-            .name
-            .clone()
-            .or_else(|| replaces.map(|old| Name::first_of(&self.name(&old))));
-        Ok((name, replaces))
+        Ok(issued)
     }
 
     pub(super) fn admit_newcomer(&mut self, admission: Admission, out: &mut Vec<Effect>) {
@@ -265,7 +255,10 @@ impl Members {
         if self.is_member(&id) {
             return Ok(());
         }
-        let (given, replaces) = self.check_invitation(&token, &id)?;
+        let issued = self.check_invitation(&token, &id)?;
+        let replaces = issued.terms.replaces;
+        let inherited = || replaces.map(|old| Name::first_of(&self.name(&old)));
+        let given = issued.terms.name.clone().or_else(inherited);
         let taken = self.list().map_err(|_| Rejection::OtherList)?.used_names();
         let name = match given {
             Some(name) if self.check_name_is_free(&name, replaces.as_ref()).is_ok() => name,
@@ -273,12 +266,17 @@ impl Members {
             None if check_name(&wanted).is_ok() => unique_name(&wanted, &taken),
             None => unique_name(&id.short(), &taken),
         };
-        let remove = replaces.map(|id| Statement::Remove { id, revokes: false });
-        let admit = Statement::Admit(Admit { id, name, serial: 0, invited_by: self.me, replaces });
-        let time = replaces.map(|id| super::removal_time::removed_at(id, self.now_ms()));
-        let exclusions = replaces.into_iter().flat_map(|old| self.inherited_exclusions(old, id));
-        let statements = Vec::from_iter(exclusions.chain(remove).chain(time).chain([admit]));
-        self.sign(&statements, out).map(drop).map_err(|_| Rejection::NotAdmin)
+        let admit = Admit { id, name, serial: 0, invited_by: self.me, replaces };
+        let Some(old) = replaces else {
+            let signed = self.sign(&[Statement::Admit(admit)], out);
+            return signed.map(drop).map_err(|_| Rejection::NotAdmin);
+        };
+        let statements = self.plan_succession(issued, old, admit).map_err(|_| Rejection::Full)?;
+        for issued in self.invitations.iter_mut().filter(|one| one.terms.replaces == replaces) {
+            issued.revoked |= issued.succession.key.take().is_some() && issued.token != token;
+        }
+        self.merge(statements, None, out);
+        Ok(())
     }
 
     pub(super) fn reply(&self, reply: Reply, result: Result<(), Rejection>, out: &mut Vec<Effect>) {

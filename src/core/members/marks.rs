@@ -27,6 +27,8 @@ enum Mark {
     Used,
     Revoked,
     Expired,
+    /// The device that it replaces stays a member.
+    KeepsOld,
 }
 
 impl Mark {
@@ -36,6 +38,7 @@ impl Mark {
             Mark::Used => "invitation-used",
             Mark::Revoked => "invitation-revoked",
             Mark::Expired => "invitation-expired",
+            Mark::KeepsOld => "invitation-keeps-old",
         };
         hash(&[&domain_separated(purpose, &token.0)])
     }
@@ -80,6 +83,15 @@ impl Marks {
     pub fn has_used(&self, member: &NodeId, token: &Token) -> Option<bool> {
         let is_recorded = self.0.values().any(|subjects| subjects.contains(member));
         is_recorded.then(|| self.has(Mark::Used, token, member))
+    }
+
+    /// Says that the device that an invitation replaces stays a member.
+    pub fn keeping_old(token: &Token) -> Statement {
+        Mark::KeepsOld.statement(token, NOBODY)
+    }
+
+    pub fn keeps_old(&self, token: &Token) -> bool {
+        self.has(Mark::KeepsOld, token, &NOBODY)
     }
 
     fn has(&self, mark: Mark, token: &Token, subject: &NodeId) -> bool {
@@ -135,6 +147,7 @@ impl Members {
             issued.revoked |= marks.has(Mark::Revoked, &issued.token, &NOBODY);
             issued.expired |= marks.has(Mark::Expired, &issued.token, &NOBODY)
                 || issued.expires_ms().is_some_and(|expires_ms| now_ms >= expires_ms);
+            issued.succession.key.take_if(|_| issued.revoked || issued.expired);
         }
     }
 

@@ -115,6 +115,7 @@ impl MemberList {
         };
         roster.dated_removals = self.dated_removals(&roster.removed);
         roster.successors = self.successors(&roster);
+        self.add_retiring(&mut roster);
         roster.names = self.names(&roster);
         self.inherit_restrictions(&mut roster);
         self.add_replicas(&mut roster);
@@ -147,9 +148,9 @@ impl MemberList {
     fn inherit_restrictions(&self, roster: &mut Roster) {
         let stated = self.folder_roles();
         for ((folder, old), role) in roster.folders.clone() {
-            let Some(new) = roster.successors.get(&old) else { continue };
-            if !stated.contains_key(&(folder, *new)) {
-                let inherited = roster.folders.entry((folder, *new)).or_insert(role);
+            let Some(new) = roster.heir(&old) else { continue };
+            if !stated.contains_key(&(folder, new)) {
+                let inherited = roster.folders.entry((folder, new)).or_insert(role);
                 *inherited = role.min(*inherited);
             }
         }

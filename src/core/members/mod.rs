@@ -4,7 +4,8 @@
 //!
 //! Read in this order: [`statement`] (what is signed), [`list`] (which statements count), `membership` (what they
 //! mean), then the core: `sync` (spreading them), `hold` (waiting for news), `admin` and `charter` (commands), and
-//! `joining` and `marks` (invitations). The result is enforced by [`crate::mesh::access`].
+//! `joining`, `marks` and `succession` (invitations). The result is enforced by
+//! [`crate::mesh::access`].
 
 mod absences;
 mod admin;
@@ -26,6 +27,7 @@ mod saved;
 mod saving;
 mod standing;
 pub mod statement;
+mod succession;
 mod sync;
 #[cfg(test)]
 mod tests;
@@ -52,6 +54,7 @@ use self::saving::Saving;
 pub use self::standing::Standing;
 pub use self::statement::ListId;
 use self::statement::{Signed, Statement};
+pub use self::succession::{KeySource, Succession};
 use self::sync::{Candidate, Repair};
 use crate::mesh::access::{Access, Hold, Roster};
 use crate::mesh::record::Crypto;

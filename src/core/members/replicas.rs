@@ -153,16 +153,21 @@ impl MemberList {
                 !roster.members.contains_key(maker)
                     || roster.folders.get(&(folder, *maker)) == Some(&FolderRole::Excluded)
             };
-            if is_active && self.makers(tags(&folder, &id)[2], recovery).iter().any(lacks_access) {
+            let makers = self.makers(tags(&folder, &id)[2], recovery);
+            if is_active && makers.iter().any(lacks_access) {
                 roster.exposed_codes.insert((folder, id));
+            }
+            for maker in makers.iter().filter(|_| is_active) {
+                let heir = roster.heir(maker);
+                roster.inherited_replicas.extend(heir.map(|heir| (heir, id, folder)));
             }
             roster.replicas.insert(
                 (folder, id),
                 is_active.then_some(ReplicaKeys { writers, readers, recovery }),
             );
-            if let Some(successor) = roster.successors.get(&id) {
-                roster.replicas.entry((folder, *successor)).or_default();
-                roster.folders.insert((folder, *successor), FolderRole::Excluded);
+            if let Some(successor) = roster.heir(&id) {
+                roster.replicas.entry((folder, successor)).or_default();
+                roster.folders.insert((folder, successor), FolderRole::Excluded);
             }
         }
         for replica in self.disowned.values().filter_map(|entry| entry.statement.replica()) {

@@ -9,9 +9,9 @@ use super::presence::{Contact, Enforcement, list_of};
 use super::{ListId, Members};
 use crate::mesh::NodeId;
 use crate::mesh::access::Access;
-use crate::text::escape;
-use crate::text::program::KITH;
+use crate::text::program::{KITH, PROGRAM};
 use crate::text::typed::folded;
+use crate::text::{escape, first_few};
 use crate::wire::bounded::Text;
 
 /// Maximum number of other lists that are reported.
@@ -41,6 +41,8 @@ pub struct MemberRow {
     pub has_owner_key: bool,
     /// The admin that let it in.
     pub invited_by: Option<NodeId>,
+    /// The node whose place it has taken.
+    pub replaces: Option<NodeId>,
     /// Whether another node has taken its place.
     pub replaced: bool,
     /// Whether it is online.
@@ -118,6 +120,7 @@ impl Members {
                     .charter()
                     .is_some_and(|charter| charter.key_holder == Some(*id)),
                 invited_by: admit.map(|admit| admit.invited_by).filter(|inviter| inviter != id),
+                replaces: admit.and_then(|admit| admit.replaces),
                 replaced: replaced.contains(id),
                 online: is_online,
                 confirmed: is_me || online.get(id) == Some(&ours),
@@ -143,15 +146,67 @@ impl Members {
 
     /// What a person should look at.
     pub fn problems(&self) -> Vec<String> {
-        let offered = self.offered().into_values().next().map(|node| {
-            let name = escape(&self.graph.name(&node));
+        // The problems of the list say more about a reset that is under way.
+        let is_explained = self.newer_list().is_some() || !self.left_behind().is_empty();
+        let offered = self.offered().into_iter().next().filter(|_| !is_explained).map(|(list, node)| {
+            let name = if self.is_member(&node) { self.name(&node) } else { self.graph.name(&node) };
+            let name = escape(&name);
             match self.list {
                 None => format!("{name} uses a member list, and removals do not apply here until it is accepted ({KITH} \
                      members)"),
-                Some(_) => format!("{name} uses a different member list than this node ({KITH} members)"),
+                Some(_) => format!("{name} uses a different member list than this node ({KITH} members); if \
+                     you have started that list, and {PROGRAM} members shows its id there, run: {KITH} members accept {list}"),
             }
         });
         offered.into_iter().chain(self.list_problems()).collect()
+    }
+
+    /// The owner key has gone with a removed device, and a member has started this other list.
+    fn newer_list(&self) -> Option<(ListId, NodeId)> {
+        let ours = self.list.as_ref()?;
+        ours.charter()?.key_holder.filter(|id| self.is_removed(id))?;
+        let members = self.graph.nodes.iter().filter(|node| self.is_member(&node.id));
+        let mut lists = members.filter_map(|node| Some((list_of(&node.card)?.0, node.id)));
+        lists.find(|(list, _)| *list != ours.id() && !self.retired.contains(list))
+    }
+
+    /// The names of the members that still used an earlier list when they were last seen.
+    fn left_behind(&self) -> Vec<String> {
+        let is_behind = |id: &NodeId| match self.graph.node(id).filter(|node| node.card.id() == *id)
+        {
+            Some(node) => list_of(&node.card).is_some_and(|(list, _)| self.retired.contains(&list)),
+            None => !self.retired.is_empty(),
+        };
+        let others = self.contacts.iter();
+        let others = others.filter(|(_, contact)| contact.enforcement == Enforcement::NotAccepted);
+        let names = others.filter(|(id, _)| is_behind(id)).map(|(id, _)| escape(&self.name(id)));
+        Vec::from_iter(BTreeSet::from_iter(names))
+    }
+
+    /// What remains to be done after the owner key was lost, here or on other devices.
+    fn reset_problem(&self, holder: Option<NodeId>) -> Option<String> {
+        if let Some((list, node)) = self.newer_list() {
+            let name = escape(&self.name(&node));
+            return Some(format!(
+                "{name} uses a new member list, because the owner key was on a removed device; if {PROGRAM} members \
+                 shows the same id there, run: {KITH} members accept {list}"
+            ));
+        }
+        if let Some(holder) = holder.filter(|id| self.is_removed(id)) {
+            let name = self.name(&holder);
+            let is_taken = self.roster.as_ref()?.names.contains_key(&folded(&name));
+            let former = if is_taken { "the former " } else { "" };
+            return Some(format!(
+                "{former}{} was removed, but has the owner key on its disk and can undo that; run {KITH} members reset",
+                escape(&name)
+            ));
+        }
+        let behind = Some(self.left_behind()).filter(|names| !names.is_empty())?;
+        Some(format!(
+            "the new member list is not accepted yet on {}; run there: {PROGRAM} members accept {}",
+            first_few(&behind),
+            self.list.as_ref()?.id()
+        ))
     }
 
     /// The problems of the list in force.
@@ -171,12 +226,8 @@ impl Members {
                  synced folders aside, and run {KITH} up with the result of {KITH} invite --replace NAME on an admin"
             )];
         }
-        if let Some(holder) = charter.key_holder.filter(|id| self.is_removed(id)) {
-            let name = escape(&self.name(&holder));
-            problems.push(format!(
-                "{name} was removed, but has the owner key on its disk and can undo that; run {KITH} members reset"
-            ));
-        }
+        problems.extend(self.reset_problem(charter.key_holder));
+        problems.extend(self.retirement_problems());
         if self.own_key().is_some() && charter.key_holder != Some(self.me) {
             problems.push(format!(
                 "the owner key was deleted here, but a restored backup has brought it back; run {KITH} members \

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::frame::Rejection;
+use super::invitation::Issued;
 use super::joining::{Admission, Reply};
 use super::list::MemberList;
 use super::{Effect, Members, Outcome, Refusal, Saved, presence};
@@ -107,7 +108,7 @@ impl Members {
             retired: self.retired.clone(),
             statements: entries.map(|(_, entry)| (entry.signed.clone(), entry.seen_ms)).collect(),
             owner_keys: self.owner_keys.clone(),
-            invitations: self.invitations.clone(),
+            invitations: self.invitations.iter().map(Issued::to_save).collect(),
             contacts: self.contacts.clone(),
             absences: self.absences.clone(),
         })));

@@ -35,6 +35,13 @@ pub struct Roster {
     pub names: BTreeMap<String, NodeId>,
     /// For each replaced node, the member that has its place now.
     pub successors: BTreeMap<NodeId, NodeId>,
+    /// The replaced nodes that are still members, and their successors.
+    pub retiring: BTreeMap<NodeId, NodeId>,
+    /// Those pairs in which the old node has admitted the new one itself.
+    pub handovers: BTreeSet<(NodeId, NodeId)>,
+    /// The replicas whose recovery code a replaced node has made: its heir, the replica and the
+    /// folder.
+    pub inherited_replicas: BTreeSet<(NodeId, NodeId, [u8; 16])>,
     /// Restrictions, by folder id and node.
     pub folders: BTreeMap<([u8; 16], NodeId), FolderRole>,
     /// The removed nodes for which the list has the time of the removal.
@@ -50,6 +57,11 @@ pub struct Roster {
 }
 
 impl Roster {
+    /// The member that gets the folders of a replaced node, even if that is still a member.
+    pub fn heir(&self, id: &NodeId) -> Option<NodeId> {
+        self.successors.get(id).or(self.retiring.get(id)).copied()
+    }
+
     /// Whether a node is or was an encrypted replica of any folder, or has replaced one.
     pub fn is_replica(&self, id: &NodeId) -> bool {
         self.replicas.keys().any(|(_, replica)| replica == id)

@@ -39,7 +39,7 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 
 /// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 19] = [
+pub const CAPABILITIES: [&str; 20] = [
     STREAMS,
     FOLDERS,
     WITHDRAWALS,
@@ -59,6 +59,7 @@ pub const CAPABILITIES: [&str; 19] = [
     QUERIES,
     REPLICAS,
     SHOUTS,
+    HEIRS,
 ];
 /// The key of the tag that names a node's member list and its digest.
 pub const LIST_TAG: &str = "list";
@@ -76,6 +77,8 @@ pub const QUERIES: &str = "queries";
 pub const SHOUTS: &str = "shouts";
 /// The node can be an encrypted replica, and use one.
 pub const REPLICAS: &str = "replicas";
+/// The node understands which folders a replica stores for its predecessors.
+pub const HEIRS: &str = "heirs";
 /// The node supports member lists.
 pub const MEMBERS: &str = "members";
 /// The node supports streams and everything built on them.

@@ -10,6 +10,7 @@ use std::path::Path;
 
 pub(crate) use self::machine::conditions;
 pub(crate) use self::sockets::{local_client, tcp as tcp_listeners, udp as udp_users};
+pub(crate) use self::startup::supervisor;
 use crate::inspect::{Firewall, content};
 
 /// Takes no lock, which could keep a daemon from starting.

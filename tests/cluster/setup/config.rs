@@ -81,3 +81,26 @@ fn a_listen_address_that_this_machine_lacks_is_a_warning() {
     }
     assert!(nas.json("check")["warnings"].to_string().contains(warning));
 }
+
+#[test]
+fn a_hook_script_with_other_line_ends_is_refused_with_that_reason() {
+    use std::os::unix::fs::PermissionsExt;
+    let desk = Home::first("desk");
+    let hook = "[[hooks]]\nname = 'script'\nevent = 'started'\ncommand = ['~/script']\n";
+    fs::write(desk.profile(), fs::read_to_string(desk.profile()).unwrap() + hook).unwrap();
+    desk.ok(&["reload"]);
+    for end in ["\r\n", "\r"] {
+        desk.write("script", &["#!/bin/sh", "true", ""].join(end));
+        fs::set_permissions(desk.path("script"), fs::Permissions::from_mode(0o755)).unwrap();
+        let done = desk.run(&["hooks", "test", "--name", "script"]);
+        assert!(format!("{done:?}").contains("carriage returns"), "{done:?}");
+    }
+}
+
+#[test]
+fn a_short_rsa_key_still_works_and_is_reported() {
+    let desk = Home::new("desk");
+    desk.paste("umask 077; openssl genrsa -out key.pem 512");
+    desk.up(&["-s", "network.key=~/key.pem"]);
+    desk.wait_for(&["logs"], "only 512 bits");
+}

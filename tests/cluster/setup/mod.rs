@@ -1,10 +1,13 @@
 //! Setting up machines with `up`, and the everyday commands, as a user types them.
 
+mod addressing;
 mod config;
 mod everyday;
+mod hints;
 mod joining;
 mod recipients;
 mod removal;
+mod replacing;
 mod restart;
 mod service;
 mod terminal;
@@ -78,6 +81,19 @@ impl Home {
         done.stdout
     }
 
+    /// Runs a shell line, in which the program is called as its hints call it. It must succeed.
+    #[track_caller]
+    fn paste(&self, line: &str) -> Done {
+        let like = self.command(&[]);
+        let mut shell = Command::new("sh");
+        shell.arg("-c").arg(format!("node() {{ \"$0\" \"$@\"; }}; {line}")).arg(like.get_program());
+        shell.env_clear().envs(like.get_envs().filter_map(|(name, value)| Some((name, value?))));
+        shell.env("PATH", std::env::var_os("PATH").unwrap()).current_dir(self.dir.path());
+        let done = Done::of(shell.stdin(std::process::Stdio::null()).output().unwrap());
+        assert_eq!(done.code, Some(0), "{line}: {done:?}");
+        done
+    }
+
     fn json(&self, command: &str) -> Value {
         serde_json::from_str(&self.ok(&[command, "--json"])).unwrap()
     }
@@ -107,6 +123,13 @@ impl Home {
     fn pid(&self) -> String {
         fs::read_to_string(self.path(".local/share/kith/home/lock")).unwrap().trim().into()
     }
+}
+
+/// The command in a text that begins with these words, up to the end of its line.
+#[track_caller]
+fn hint(text: &str, words: &str) -> String {
+    let at = text.find(&format!("node {words}")).unwrap_or_else(|| panic!("no {words} in {text}"));
+    text[at..].lines().next().unwrap().into()
 }
 
 impl Drop for Home {

@@ -1,4 +1,5 @@
-//! `up` under a real `systemd --user`, as a user without privileges. `service.sh` has the steps.
+//! Services under a real systemd: that of `up` in `service.sh`, and the Debian package in
+//! `server.sh`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -35,6 +36,15 @@ impl Drop for ControlGroup {
 
 #[test]
 fn the_user_service_survives_a_reboot_an_upgrade_and_a_failed_start() {
+    run("service.sh");
+}
+
+#[test]
+fn the_server_guides_work_with_the_debian_package() {
+    run("server.sh");
+}
+
+fn run(script: &str) {
     if !Machine::allowed() {
         return;
     }
@@ -47,9 +57,13 @@ fn the_user_service_survives_a_reboot_an_upgrade_and_a_failed_start() {
     };
     let enter =
         r#"echo $$ >"$0/cgroup.procs" && exec unshare -nmpfC --mount-proc --kill-child bash "$@""#;
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/setup/service.sh");
+    let script = &format!("{}/tests/cluster/setup/{script}", env!("CARGO_MANIFEST_DIR"));
     let mut command = Command::new("sh");
-    command.args(["-c", enter]).arg(&group.0).args([script, env!("CARGO_BIN_EXE_kith"), SYSTEMD]);
+    command.args(["-c", enter]).arg(&group.0).args([
+        script.as_str(),
+        env!("CARGO_BIN_EXE_kith"),
+        SYSTEMD,
+    ]);
     let done = Done::of(command.output().unwrap());
     assert_eq!(done.code, Some(0), "{}\n{}", done.stdout, done.stderr);
     assert!(done.stdout.ends_with("all steps passed\n"));

@@ -119,7 +119,20 @@ fn leave_removes_a_device_only_on_request_and_succeeds_only_if_another_device_kn
     fs::rename(nas.path(".local/share/kith/home"), nas.path(".local/share/kith/home.old")).unwrap();
     fs::remove_file(nas.profile()).unwrap();
     assert!(nas.up(&[]).contains("created a private network"));
-    assert!(on_terminal(&nas, "kith leave", "").stdout.contains("its only device"));
+    let alone = on_terminal(&nas, "kith leave", "n\n");
+    assert!(alone.code == Some(1) && alone.stdout.contains("its only device"), "{alone:?}");
+}
+
+#[test]
+fn leave_succeeds_on_a_terminal_at_which_nobody_answers() {
+    let desk = Home::first("desk");
+    let nas = desk.add("nas");
+    let alone = Home::first("alone");
+    for home in [&nas, &alone] {
+        let done = on_terminal(home, "kith leave", "\x04");
+        assert!(done.code == Some(0) && done.stdout.contains("forgot the other"), "{done:?}");
+    }
+    assert_eq!(role(&desk, "nas"), "member");
 }
 
 #[test]

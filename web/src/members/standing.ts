@@ -20,10 +20,11 @@ export function standingOf({ me, members }: Members): Standing {
 }
 
 /** The actions on a member. Any node may remove one, because the recovery code works everywhere. */
-export function actionsOn(member: Pick<Member, "role">, { isAdmin }: Standing): MemberAction[] {
+export function actionsOn(member: Pick<Member, "role">, { isAdmin, hasKey }: Standing): MemberAction[] {
   if (member.role === "removed") return isAdmin ? ["replace"] : [];
   if (!isAdmin) return ["remove"];
-  return member.role === "admin" ? ["rename", "demote", "remove"] : ["rename", "promote", "replace", "remove"];
+  if (member.role !== "admin") return ["rename", "promote", "replace", "remove"];
+  return hasKey ? ["rename", "demote", "replace", "remove"] : ["rename", "demote", "remove"];
 }
 
 /** Whether the action would leave the list without an admin. */

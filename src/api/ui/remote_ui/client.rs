@@ -17,6 +17,7 @@ use crate::api::common::failure::{Code, Failure};
 use crate::mesh::NodeId;
 use crate::net::tunnel::pipe::byte_stream;
 use crate::streams::forwarder::{NOT_GRANTED, NOT_OFFERED, WEB_UI_PORT};
+use crate::text::device_argument;
 use crate::text::program::{KITH, PROGRAM};
 
 /// Why version 0.1.0 cannot be reached, in the words of the forwarder.
@@ -54,7 +55,7 @@ impl RemoteError {
         let view = context.view();
         let name = view.name(&node);
         let me = context.facts.id;
-        let grant = format!("{PROGRAM} open --grant {}", argument(&view.name(&me), me));
+        let grant = format!("{PROGRAM} open --grant {}", device_argument(&view.name(&me), me));
         let (why, remedy) = match self {
             RemoteError::NotGranted => (
                 format!("{name} has not granted access to this node"),
@@ -68,7 +69,7 @@ impl RemoteError {
                 why,
                 format!(
                     "run {PROGRAM} status on {name}, and {KITH} why {} here",
-                    argument(&name, node)
+                    device_argument(&name, node)
                 ),
             ),
             RemoteError::Http(why) => (format!("the request failed: {why}"), "try again".into()),
@@ -77,13 +78,6 @@ impl RemoteError {
         let code = if status == StatusCode::UNAUTHORIZED { Code::Denied } else { Code::Refused };
         Failure::new(status, code, format!("cannot open the web UI of {name}"), why, remedy)
     }
-}
-
-/// Names a node in a suggested command: by its label if a shell reads that as one plain word.
-fn argument(label: &str, id: NodeId) -> String {
-    let plain = label.starts_with(char::is_alphanumeric)
-        && label.chars().all(|c| c.is_alphanumeric() || "-_.".contains(c));
-    if plain { label.to_owned() } else { id.to_string() }
 }
 
 /// Opens a tunnel and sends the request. The tunnel ends with the response's body.

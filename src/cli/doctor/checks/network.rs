@@ -220,8 +220,8 @@ fn proxy(facts: &Facts, out: &mut Vec<Check>) {
 }
 
 fn seeds(facts: &Facts, out: &mut Vec<Check>) {
-    if matches!(&facts.daemon, DaemonAnswer::Answers(answers) if answers.members().any(|peer| peer.addr.is_some()))
-    {
+    let knows_addresses = matches!(&facts.daemon, DaemonAnswer::Answers(answers) if answers.members().any(|peer| peer.addr.is_some()));
+    if knows_addresses && is_linked(facts) {
         // The seeds are the former addresses of an inviter.
         return out.push(ok("seeds", "not needed: this node knows the addresses of its members"));
     }

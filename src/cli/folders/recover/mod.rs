@@ -201,8 +201,7 @@ fn report(args: &RecoverArgs, recovery: &Recovery, tally: &RecoveryTally) -> Res
         size(tally.bytes),
         shown_time(recovery.changed_ms)
     );
-    let dir =
-        args.dir.as_ref().filter(|_| !args.dry_run).map(|dir| sentence(&in_shell(dir.display())));
+    let dir = args.dir.as_ref().filter(|_| !args.dry_run).map(|dir| in_shell(dir.display()));
     print(&match dir {
         _ if args.json => {
             let mut json = serde_json::json!(tally);

@@ -12,11 +12,10 @@ use crate::cli::error::{CliError, Exit};
 use crate::cli::folders::naming::absolute;
 use crate::cli::folders::{lookup, membership, replicas, sharing};
 use crate::cli::letters::print_note;
-use crate::cli::table::sentence;
 use crate::cli::terminal_style::print;
 use crate::store::replicas::{FolderTicket, Unfinished};
-use crate::text::in_shell;
 use crate::text::program::KITH;
+use crate::text::{device_argument, folder_argument};
 use crate::wire::bounded::Text;
 
 /// How long the folder may take to appear, and to learn of the replica.
@@ -119,7 +118,8 @@ pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
     if let Some(why) = done.replicas.iter().find_map(|replica| replica.error.as_ref()) {
         return Err(failure(why, "keep all codes, deal with that, and repeat this command"));
     }
-    let [name, replica] = [&folder.name, &args.replica].map(|text| sentence(&in_shell(text)));
+    let name = folder_argument(&folder.name, folder.key());
+    let replica = device_argument(&args.replica, id.0);
     print(&format!(
         "{name} goes on with {replica} and its history; next: {KITH} folder wait {name} --for {replica}\n"
     ))

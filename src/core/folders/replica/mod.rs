@@ -20,6 +20,7 @@ pub mod dating;
 mod download;
 mod history;
 pub mod host;
+pub mod inheritance;
 mod item;
 pub mod job;
 pub mod keys;

@@ -130,13 +130,15 @@ impl Sharing {
 
     /// Offers the folders of replaced nodes to their successors, and forgets the offers that are not needed any more.
     pub(super) fn review_sent(&mut self, around: &Surroundings, rng: &mut SeededRng) {
-        for (old, new) in around.access.roster.iter().flat_map(|roster| &roster.successors) {
+        let roster = around.access.roster.iter();
+        for (old, new) in roster.flat_map(|roster| roster.successors.iter().chain(&roster.retiring))
+        {
             for (id, folder) in around.folders {
                 let key = (*new, *id);
                 let is_new =
                     *new != around.me && !folder.knows(new) && !self.book.sent.contains_key(&key);
                 if is_new
-                    && let Some(read_only) = self.inheritance(old, id, folder, around)
+                    && let Some(read_only) = self.inheritance((old, new), id, folder, around)
                     && self.make_room(1)
                 {
                     self.book.sent.insert(key, new_share(read_only, rng));
@@ -156,11 +158,17 @@ impl Sharing {
     /// Whether the successor of a node gets only the `Read` key of a folder; none if it gets nothing.
     fn inheritance(
         &self,
-        old: &NodeId,
+        (old, new): (&NodeId, &NodeId),
         id: &FolderId,
         folder: &Folder,
         around: &Surroundings,
     ) -> Option<bool> {
+        if *old == around.me {
+            // No admin can take a folder from this node without its consent.
+            let agrees = around.access.roster.as_ref()?.handovers.contains(&(*old, *new));
+            return (agrees && folder.own_role != FolderRole::Excluded)
+                .then(|| !grants_writing(folder));
+        }
         let share = self.book.sent.get(&(*old, *id));
         let share =
             share.filter(|share| share.state.is_open() || share.state == ShareState::Accepted);

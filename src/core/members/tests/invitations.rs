@@ -172,8 +172,8 @@ fn a_replacement_gets_the_name_and_the_restrictions_and_the_old_key_is_out() {
     )
     .unwrap();
     let replacing = |n| Terms { replaces: Some(id(n)), ..ONCE };
-    let admin = w.command(0, Command::Invite { token: Token([1; 16]), terms: replacing(0) });
-    assert_eq!(admin, Err(Refusal::ReplacesAdmin));
+    let admin = w.command(1, Command::Invite { token: Token([1; 16]), terms: replacing(0) });
+    assert_eq!(admin, Err(Refusal::ReplacesAdmin(None)));
     for (old, new) in [(2, 8), (8, 9)] {
         let line = invite(&mut w, 0, replacing(old));
         assert!(w.hosts[1].access.permits(&id(old)), "only a join replaces it");

@@ -6,6 +6,7 @@ mod invitations;
 mod partitions;
 mod replicas;
 mod statements;
+mod succession;
 mod world;
 
 use super::statement::Name;

@@ -73,7 +73,16 @@ fn replica_frames_and_messages_keep_their_bytes() {
     check_frames(
         "replica-frame",
         Frame::Folders,
-        &[("changed", FolderFrame::ReplicaChanged { folder: FolderId([0xf0; 16]) })],
+        &[
+            ("changed", FolderFrame::ReplicaChanged { folder: FolderId([0xf0; 16]) }),
+            (
+                "inheritance",
+                FolderFrame::Inheritance(kith_core::wire::bounded::List::first_of([(
+                    FolderId([0xf0; 16]),
+                    kith_core::wire::bounded::Text::first_of("diary"),
+                )])),
+            ),
+        ],
     );
     check_postcard("replica-stream", &[("target", StreamTarget::Replica)]);
     check_postcard(

@@ -37,7 +37,7 @@ pub fn conditions(pid: Option<u32>) -> Conditions {
         memory_limit,
         memory_kills,
         memory: content("/proc/meminfo").and_then(|text| total(&text)),
-        ipv6: Some(content("/proc/net/if_inet6").is_some_and(|text| speaks_ipv6(&text))),
+        ipv6: Some(content("/proc/self/net/if_inet6").is_some_and(|text| speaks_ipv6(&text))),
         startup: pid.and_then(|pid| startup(pid, unit.as_ref())),
         unit,
     }
@@ -121,7 +121,7 @@ fn speaks_ipv6(if_inet6: &str) -> bool {
 }
 
 /// The systemd unit of a process, and whether it belongs to a user.
-fn unit(groups: &str) -> Option<(String, bool)> {
+pub(super) fn unit(groups: &str) -> Option<(String, bool)> {
     let of_systemd = |line: &&str| line.starts_with("0::") || line.contains(":name=systemd:");
     // Where both hierarchies are mounted, systemd may use only one.
     let line = groups.lines().filter(of_systemd).find(|line| line.contains(".service"))?;

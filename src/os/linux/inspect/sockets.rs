@@ -38,7 +38,7 @@ impl SocketRow {
 pub fn local_client(client: SocketAddr, server: SocketAddr) -> Option<LocalClient> {
     let uid = rustix::process::geteuid().as_raw();
     // The kernel can skip lines while other sockets close.
-    let mut lists = (0..3).filter_map(|_| rows(&["/proc/net/tcp", "/proc/net/tcp6"]));
+    let mut lists = (0..3).filter_map(|_| rows(&["/proc/self/net/tcp", "/proc/self/net/tcp6"]));
     Some(lists.find_map(|rows| client_in(&rows, client, server, uid)).unwrap_or(LocalClient::Gone))
 }
 
@@ -60,7 +60,7 @@ fn client_in(
 
 /// All listening TCP sockets; `None` if they cannot be read.
 pub fn tcp() -> Option<Vec<ListeningSocket>> {
-    let rows = rows(&["/proc/net/tcp", "/proc/net/tcp6"])?;
+    let rows = rows(&["/proc/self/net/tcp", "/proc/self/net/tcp6"])?;
     let listening: Vec<SocketRow> = rows.into_iter().filter(|row| row.state == LISTENS).collect();
     let inodes: Vec<u64> = listening.iter().map(|row| row.inode).collect();
     let mut holders = holders(&inodes);
@@ -71,7 +71,7 @@ pub fn tcp() -> Option<Vec<ListeningSocket>> {
 
 /// The processes that use a UDP port. An unknown process is `None`.
 pub fn udp(port: u16) -> Vec<Option<SocketOwner>> {
-    let mut rows = rows(&["/proc/net/udp", "/proc/net/udp6"]).unwrap_or_default();
+    let mut rows = rows(&["/proc/self/net/udp", "/proc/self/net/udp6"]).unwrap_or_default();
     rows.retain(|row| row.addr.port() == port);
     let inodes: Vec<u64> = rows.iter().map(|row| row.inode).collect();
     let mut holders = holders(&inodes);

@@ -8,6 +8,7 @@ use crate::processes::user_id;
 
 /// Docker and Podman create one of these. Their restart policy cannot be seen from inside.
 const CONTAINER_MARKS: [&str; 2] = ["/.dockerenv", "/run/.containerenv"];
+const SHELLS: [&str; 3] = ["sh", "bash", "dash"];
 
 /// `unit` contains the process, but may be that of a terminal or of the ssh server.
 pub(super) fn startup(pid: u32, unit: Option<&SystemdUnit>) -> Option<Startup> {
@@ -28,6 +29,24 @@ pub(super) fn startup(pid: u32, unit: Option<&SystemdUnit>) -> Option<Startup> {
         let crontab = output("crontab", vec!["-l".into()]).unwrap_or_default();
         Startup::Background { in_crontab: crontab.lines().any(starts_kith) }
     })
+}
+
+/// The unit that has started a process, directly or through a shell that waits for it.
+pub(crate) fn supervisor(pid: u32) -> Option<SystemdUnit> {
+    let of = |pid: &str, file: &str| content(format!("/proc/{pid}/{file}"));
+    let pid = pid.to_string();
+    let (name, of_user) = super::machine::unit(&of(&pid, "cgroup")?)?;
+    let unit = SystemdUnit { name, of_user, restarts: None };
+    let status = of(&pid, "status")?;
+    let parent = status.lines().find_map(|line| line.strip_prefix("PPid:")).map(str::trim);
+    let is_shell = |pid: &&str| of(pid, "comm").is_some_and(|name| SHELLS.contains(&name.trim()));
+    let is_main = |main: &str| main == pid || parent.filter(is_shell) == Some(main);
+    // Without D-Bus, only root can ask systemd.
+    let environment = of(&pid, "environ").unwrap_or_default();
+    let mut started =
+        environment.split('\0').filter_map(|one| one.strip_prefix("SYSTEMD_EXEC_PID="));
+    (started.any(is_main) || property(&unit, "MainPID").is_some_and(|main| is_main(&main)))
+        .then_some(unit)
 }
 
 fn property(unit: &SystemdUnit, name: &str) -> Option<String> {
