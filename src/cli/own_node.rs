@@ -76,6 +76,10 @@ pub fn address(flags: &Flags) -> Addressed {
     }
     let found = daemon::find(flags).ok();
     let is_found = |node: &Flags| match &found {
+        // Its settings may be invalid by now, or name another state directory.
+        Some(found) if found.dir.as_deref() == Some(Path::new(daemon::SERVICE_STATE)) => {
+            node.config.as_deref() == Some(Path::new(SYSTEM_CONFIG))
+        }
         Some(found) => daemon::find(node).is_ok_and(|daemon| daemon.addr == found.addr),
         None => daemon::named_state().is_some_and(|dir| Some(dir) == daemon::state_dir(node)),
     };

@@ -12,7 +12,7 @@ use encoding_rs::Encoding;
 use serde::{Deserialize, Serialize};
 
 pub use self::files::{RuleFiles, Versions};
-pub use self::litter::is_cache;
+pub use self::litter::{is_cache, is_git_lock};
 pub use self::marks::{Mark, Marks};
 use self::patterns::Patterns;
 use super::index::above;

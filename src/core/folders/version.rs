@@ -136,10 +136,10 @@ impl Version {
         self.latest_beyond(&Version::default())
     }
 
-    /// Whether another node is known to have made the last change.
-    pub fn is_by_other_than(&self, node: &NodeId) -> bool {
+    /// Whether a node has made the last change; none for a version of unknown origin.
+    pub fn is_by(&self, node: &NodeId) -> Option<bool> {
         let latest = self.latest();
-        latest > FINGERPRINT && self.counters_of(node).all(|(_, time)| time < latest)
+        (latest > FINGERPRINT).then(|| self.counters_of(node).any(|(_, time)| time == latest))
     }
 
     /// Number of authors.

@@ -33,6 +33,6 @@ pub(super) fn is_litter(name: &str, directory: bool) -> bool {
 }
 
 /// Whether a file is a lock of git. A copy of it would stop git on the other devices.
-pub(super) fn is_git_lock(path: &str) -> bool {
+pub fn is_git_lock(path: &str) -> bool {
     path.ends_with(".lock") && path.split('/').any(|name| name == ".git")
 }

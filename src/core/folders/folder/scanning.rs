@@ -131,8 +131,7 @@ impl Folder {
     fn retire_companion(&mut self, path: &FolderPath, turn: &mut Turn) {
         let row = self.index.get(path).filter(|_| !self.wants.is_applying(path));
         let Some(row) = row.filter(|row| !row.is_tombstone()) else { return };
-        let is_own = row.entry.version.counters_of(turn.me).next().is_some()
-            && !row.entry.version.is_by_other_than(turn.me);
+        let is_own = row.entry.version.is_by(turn.me).unwrap_or(row.entry.by == *turn.label);
         if is_own && !self.receive_only {
             let entry = turn.successor(Some(&row), Seen::deleted(turn.unix_ms));
             self.put(path, Row::new(entry, None), turn);

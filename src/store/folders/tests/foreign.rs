@@ -8,11 +8,15 @@ use crate::folders::index::Seen;
 const AUTHOR: NodeId = NodeId([1; 32]);
 const OTHER: NodeId = NodeId([2; 32]);
 
-/// Leaves a file and its row as version 0.3 does when it receives the file.
+/// Leaves a file and its row as version 0.3 does when it receives the file. `at_ms` is 0 for
+/// one that was there when the folder was added.
 fn synced(bench: &Bench, path: &str, bytes: &[u8], at_ms: u64) {
     fs::create_dir_all(bench.path(path).parent().unwrap()).unwrap();
     fs::write(bench.path(path), bytes).unwrap();
-    let version = Version::default().changed_by(Author::new(&AUTHOR, 1), at_ms);
+    let version = match at_ms {
+        0 => Version::of_unknown_origin(&file(bytes)),
+        _ => Version::default().changed_by(Author::new(&AUTHOR, 1), at_ms),
+    };
     let entry = Entry { version, ..entry(file(bytes)) };
     let date = std::time::UNIX_EPOCH + Duration::from_nanos(entry.modified_ns as u64);
     fs::File::open(bench.path(path)).unwrap().set_modified(date).unwrap();
@@ -120,4 +124,14 @@ fn a_log_that_version_0_4_has_indexed_as_part_of_the_database_stays() {
     scan(&bench);
     bench.apply(bench.change("db-wal", Kind::Deleted)).unwrap();
     assert_eq!(left(&bench), ["db-wal", "db-shm", "travel-journal"]);
+}
+
+#[test]
+fn logs_and_locks_from_before_the_folder_was_added_are_foreign_too() {
+    let bench = with_database(OTHER);
+    for path in left(&bench) {
+        synced(&bench, path, &fs::read(bench.path(path)).unwrap(), 0);
+    }
+    assert_eq!(scan(&bench).0, []);
+    assert_eq!(left(&bench), [".~lock.a.odt#", "travel-journal"]);
 }
