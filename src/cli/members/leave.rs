@@ -16,7 +16,7 @@ use crate::cli::terminal_style::{TerminalStyle, print};
 use crate::cli::{daemon, ssh};
 use crate::mesh::peers::REFUSED_AS_REMOVED;
 use crate::text::program::{KITH, PROGRAM};
-use crate::text::{device_argument, escape};
+use crate::text::{device_argument, escape, first_few};
 
 /// How long to wait until another device shows that it knows of the removal.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
@@ -83,7 +83,13 @@ fn remove_self(
         keep_invitations: true,
         dry_run: true,
     };
-    client.reply(&op::remove_member(&ask))?;
+    let stopping = client.call(&op::remove_member(&ask))?.need_new_code;
+    if !stopping.is_empty() {
+        prompt::say(&format!(
+            "warning: backups on {} stop until an admin makes a new recovery code with: {PROGRAM} folder rekey NAME\n",
+            first_few(&Vec::from_iter(stopping.iter().map(|name| escape(name))))
+        ));
+    }
     match list.successor() {
         Some(successor) => prompt::say(&succession::unfinished_handover(client, successor)?),
         None => last_admin::confirm_listed(Ok(list), true)?,

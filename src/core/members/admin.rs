@@ -8,7 +8,7 @@ use super::membership::unique_name;
 use super::presence::{Contact, Enforcement, list_of};
 use super::saving::Waiter;
 use super::statement::{Admit, Charter, Name, Signed, Statement};
-use super::succession::names_former_admin;
+use super::succession::{former_list, is_about_the_past};
 use super::{Command, Effect, KeySource, Members, Outcome, OwnerKey, Refusal, Succession};
 use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
@@ -41,7 +41,7 @@ impl Members {
             {
                 Ok(Outcome::Done)
             }
-            Command::Accept(list) if self.retired.contains(&list) => Err(Refusal::Retired),
+            Command::Accept(list) if self.is_retired(list) => Err(Refusal::Retired),
             Command::Accept(list) | Command::Return(list) => match self.accept(job, list, out) {
                 Ok(()) => return,
                 Err(refusal) => Err(refusal),
@@ -185,10 +185,11 @@ impl Members {
                 || entry.statement.as_replica_key().is_some()
         });
         let statements: Vec<Statement> = carried
-            .filter(|entry| !names_former_admin(&entry.statement) || old.is_by_owner(entry))
+            .filter(|entry| !is_about_the_past(&entry.statement) || old.is_by_owner(entry))
             .map(|entry| entry.statement.clone())
             .chain(removed)
             .chain(old.replicas_to_carry(&roster))
+            .chain([former_list(old.id())])
             .collect();
         let old = old.id();
         self.owner_keys.retain(|key| key.list() != old);
@@ -202,7 +203,7 @@ impl Members {
         let charter =
             Charter { generation: 1, admins, key_holder: Some(self.me), kept: List::default() };
         let crypto = &*self.home.crypto;
-        let signed = statements.iter().map(|statement| match names_former_admin(statement) {
+        let signed = statements.iter().map(|statement| match is_about_the_past(statement) {
             true => Signed::new(id, statement, &key),
             false => Signed::new(id, statement, crypto),
         });

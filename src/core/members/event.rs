@@ -254,6 +254,12 @@ pub enum Refusal {
     /// One node would be both.
     #[error("an encrypted replica cannot be an admin, because an admin can give itself any folder")]
     ReplicaAsAdmin,
+    /// An encrypted replica would become an admin by inviting a successor.
+    #[error(
+        "an encrypted replica cannot invite; run this on another device. If none is left, start a new network \
+         with {PROGRAM} up on the new device, and move this one there: {KITH} up INVITATION --replace"
+    )]
+    ReplicaInvites,
     /// There is no list.
     #[error("this node has no member list ({KITH} members enable creates one)")]
     NoList,

@@ -139,7 +139,7 @@ impl Members {
             self.graph.alive().filter(|node| node.id != self.me && self.access.permits(&node.id));
         let lists = others.filter_map(|node| Some((list_of(&node.card)?.0, node.id)));
         lists
-            .filter(|(list, _)| Some(*list) != ours && !self.retired.contains(list))
+            .filter(|(list, _)| Some(*list) != ours && !self.is_retired(*list))
             .take(OFFERED_MAX)
             .collect()
     }
@@ -167,14 +167,14 @@ impl Members {
         ours.charter()?.key_holder.filter(|id| self.is_removed(id))?;
         let members = self.graph.nodes.iter().filter(|node| self.is_member(&node.id));
         let mut lists = members.filter_map(|node| Some((list_of(&node.card)?.0, node.id)));
-        lists.find(|(list, _)| *list != ours.id() && !self.retired.contains(list))
+        lists.find(|(list, _)| *list != ours.id() && !self.is_retired(*list))
     }
 
     /// The names of the members that still used an earlier list when they were last seen.
     fn left_behind(&self) -> Vec<String> {
         let is_behind = |id: &NodeId| match self.graph.node(id).filter(|node| node.card.id() == *id)
         {
-            Some(node) => list_of(&node.card).is_some_and(|(list, _)| self.retired.contains(&list)),
+            Some(node) => list_of(&node.card).is_some_and(|(list, _)| self.is_retired(list)),
             None => !self.retired.is_empty(),
         };
         let others = self.contacts.iter();

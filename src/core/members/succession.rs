@@ -11,7 +11,7 @@ use super::marks::Marks;
 use super::membership::unique_name;
 use super::removal_time::removed_at;
 use super::statement::{Admit, Signed, Statement};
-use super::{Effect, Members, Outcome, OwnerKey, Refusal};
+use super::{Effect, ListId, Members, Outcome, OwnerKey, Refusal};
 use crate::mesh::NodeId;
 use crate::mesh::access::{FolderRole, Roster};
 use crate::text::escape;
@@ -20,6 +20,8 @@ use crate::wire::bounded::List;
 
 /// The tag under which a list names the admins that were removed.
 const FORMER_ADMIN: [u8; 16] = *b"former admin\0\0\0\0";
+/// The subject under which a list names its predecessors.
+const FORMER_LIST: NodeId = NodeId(*b"the list that this one replaces\0");
 
 /// Where the owner key for a replacement comes from.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -52,9 +54,17 @@ pub(super) fn former_admin(id: NodeId) -> Statement {
     Statement::Folder { folder: FORMER_ADMIN, id, serial: 1, role: FolderRole::Write }
 }
 
-/// Whether this is a result of [`former_admin`].
-pub(super) fn names_former_admin(statement: &Statement) -> bool {
-    matches!(statement, Statement::Folder { folder: FORMER_ADMIN, .. })
+/// Says that a list has replaced this one, for the devices that join later.
+pub(super) fn former_list(list: ListId) -> Statement {
+    Statement::Folder { folder: list.0, id: FORMER_LIST, serial: 1, role: FolderRole::Write }
+}
+
+/// Whether a statement is one of the two above, which count only if the owner key signs them.
+pub(super) fn is_about_the_past(statement: &Statement) -> bool {
+    matches!(
+        statement,
+        Statement::Folder { folder: FORMER_ADMIN, .. } | Statement::Folder { id: FORMER_LIST, .. }
+    )
 }
 
 impl MemberList {
@@ -77,12 +87,19 @@ impl MemberList {
 }
 
 impl Members {
+    fn owner_says(&self, statement: &Statement) -> bool {
+        self.list.as_ref().is_some_and(|list| {
+            list.changes().any(|entry| entry.statement == *statement && list.is_by_owner(entry))
+        })
+    }
+
     pub(super) fn is_or_was_admin(&self, id: &NodeId) -> bool {
-        let says_so = |list: &MemberList| {
-            let mut entries = list.changes();
-            entries.any(|entry| entry.statement == former_admin(*id) && list.is_by_owner(entry))
-        };
-        self.is_admin(id) || self.is_removed(id) && self.list.as_ref().is_some_and(says_so)
+        self.is_admin(id) || self.is_removed(id) && self.owner_says(&former_admin(*id))
+    }
+
+    /// Whether the list of this node has replaced that one.
+    pub(super) fn is_retired(&self, list: ListId) -> bool {
+        self.retired.contains(&list) || self.owner_says(&former_list(list))
     }
 
     /// Fails unless a newcomer may take the place of this node.
@@ -106,6 +123,9 @@ impl Members {
         keeps_old: bool,
         out: &mut Vec<Effect>,
     ) -> Result<Outcome, Refusal> {
+        if self.roster.as_ref().is_some_and(|roster| roster.is_replica(&self.me)) {
+            return Err(Refusal::ReplicaInvites);
+        }
         self.check_replaceable(&old)?;
         self.check_terms(&terms)?;
         let keeps_old = keeps_old || old == self.me;

@@ -51,6 +51,8 @@ fn a_lost_laptop_is_replaced_and_each_remaining_step_is_shown_until_it_is_done()
 
     let refused = desk.run(&["invite", "--replace", "laptop"]);
     assert!(refused.stderr.contains("--recovery-code"), "{refused:?}");
+    let refused = server.run(&["invite", "--replace", "laptop", "--new-list"]);
+    assert!(refused.stderr.contains("replica cannot invite"), "{refused:?}");
     desk.write("code", &code);
     let invitation = desk.paste("node invite --replace laptop --recovery-code <code").stdout;
     let new = Home::new("new");
@@ -65,6 +67,8 @@ fn a_lost_laptop_is_replaced_and_each_remaining_step_is_shown_until_it_is_done()
     assert!(is_the_admin_laptop(&new));
 
     assert!(new.ok(&["status"]).contains("not accepted yet on desk, server"));
+    let early = new.run(&["folder", "rejoin", "server", "diary"]);
+    assert!(early.stdout.is_empty() && early.stderr.contains("members accept"), "{early:?}");
     for other in [&desk, &server] {
         other.wait_for(&["status"], "members accept");
         other.paste(&hint(&other.ok(&["status"]), "members accept"));

@@ -139,13 +139,13 @@ eventually says 'load average' laptop query load --to server
 says SUCCESS server setpriv --reuid kith bash -c 'exec 3<>/dev/tcp/127.0.0.1/60085; echo "PUSH IP:laptop MSG:hello" >&3; head -c 7 <&3'
 
 # A restart in place would keep the old secret.
-laptop -p club up -s label=club
+laptop -p club up -s label=chess
 laptop -p club invite | server kith join - --replace
 # shellcheck disable=SC2016 # the inner shell expands it
 refuses 'variables have changed' server sh -c 'cd /var/lib/kith && curl -sX POST -H "Authorization: Bearer $(cat control.token)" "$(cat control.addr)/api/v1/restart"'
-says 'connected to club' server kith up "$(laptop -p club invite)"
-laptop -p third up -s label=third
-says 'connected to third' server kith up "$(laptop -p third invite)" --replace
+says 'connected to chess' server kith up "$(laptop -p club invite)"
+laptop -p third up -s label=choir
+says 'connected to choir' server kith up "$(laptop -p third invite)" --replace
 is_alone 1
 
 guide nas.md 'A second network' 1

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use super::source::{self, Opened};
 use crate::api::folders::{AskReplicas, AskRescan, AskShareFolder, Folder, ReplicaAction};
+use crate::api::members::ListState;
 use crate::api::op;
+use crate::api::shapes::HexId;
 use crate::cli::args::{Flags, FolderMode, RejoinArgs};
 use crate::cli::client::{Client, poll};
 use crate::cli::daemon;
@@ -14,16 +16,39 @@ use crate::cli::folders::{lookup, membership, replicas, sharing};
 use crate::cli::letters::print_note;
 use crate::cli::terminal_style::print;
 use crate::store::replicas::{FolderTicket, Unfinished};
-use crate::text::program::KITH;
-use crate::text::{device_argument, folder_argument};
+use crate::text::program::{KITH, PROGRAM};
+use crate::text::{device_argument, escape, folder_argument};
 use crate::wire::bounded::Text;
 
 /// How long the folder may take to appear, and to learn of the replica.
 const LISTED_WITHIN: Duration = Duration::from_secs(30);
+/// How long a replica that has just started or accepted the list may take to connect.
+const CONNECTED_WITHIN: Duration = Duration::from_secs(10);
 const OTHER_SOURCES: &str = "check the code; --from takes a forwarded HOST:PORT or a copy of the \
     directory, and --folder chooses among codes";
 const UNFINISHED: &str = "warning: the recovery into this directory is unfinished. `folder verify \
     --removed keep` fetches the missing files; `--removed discard` would move them to the history";
+
+/// Why the replica could not take a new code now, and what to do about it.
+fn hindrance(client: &Client, replica: HexId) -> Result<Option<(&'static str, String)>, CliError> {
+    let mut found = None;
+    poll(CONNECTED_WITHIN, || {
+        let list = client.call(&op::list_members())?;
+        let state = list.members.iter().find(|one| one.id == replica).and_then(|one| one.state);
+        found = match state.zip(list.list) {
+            Some((ListState::NotAccepted, list)) => Some((
+                "the replica has not accepted the new member list",
+                format!("run there: {PROGRAM} members accept {list}"),
+            )),
+            Some((ListState::Offline, _)) => {
+                Some(("the replica is offline", "switch it on, and repeat this command".into()))
+            }
+            _ => None,
+        };
+        Ok(found.is_none().then_some(()))
+    })?;
+    Ok(found)
+}
 
 pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
     let failure = |why: &str, remedy: &str| {
@@ -36,6 +61,9 @@ pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
     };
     let client = Client::to(daemon::find(flags)?);
     let id = client.call(&op::why(&args.replica))?.id;
+    if let Some((why, remedy)) = hindrance(&client, id)? {
+        return Err(failure(why, &remedy));
+    }
     let path = absolute(&args.dir)?;
     let source = args.from.as_deref().unwrap_or(args.replica.as_ref());
     let opened = source::open(flags, source, args.folder.as_deref());
@@ -114,13 +142,20 @@ pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
     };
     let done = client.call(&op::control_replicas(&ask))?;
     print(&replicas::new_codes(&done))?;
+    let has_new_code = shared.nodes.iter().any(|node| node.recovery_code.is_some())
+        || done.replicas.iter().any(|replica| replica.recovery_code.is_some());
     replicas::print_notices(&until(&|_| true)?);
     if let Some(why) = done.replicas.iter().find_map(|replica| replica.error.as_ref()) {
         return Err(failure(why, "keep all codes, deal with that, and repeat this command"));
     }
+    if !has_new_code {
+        print_note("no new recovery code was made; the last one that was printed is valid");
+    }
     let name = folder_argument(&folder.name, folder.key());
     let replica = device_argument(&args.replica, id.0);
     print(&format!(
-        "{name} goes on with {replica} and its history; next: {KITH} folder wait {name} --for {replica}\n"
+        "{} goes on with {} and its history; next: {KITH} folder wait {name} --for {replica}\n",
+        escape(&folder.name),
+        escape(&args.replica)
     ))
 }

@@ -166,3 +166,17 @@ fn a_device_retires_on_when_its_successor_is_replaced() {
     assert_eq!(join(&mut w, 1, &line, NEW + 1), Ok(true));
     assert_eq!(w.hosts[2].access.roster.as_ref().unwrap().heir(&id(2)), Some(id(NEW + 1)));
 }
+
+#[test]
+fn a_device_that_has_joined_the_new_list_does_not_suggest_the_old_one() {
+    let mut w = World::new(4, 1);
+    w.isolate(0);
+    let old = w.hosts[1].core.report(w.now).list.unwrap();
+    let new = replace(&mut w, 1, 0, KeySource::NewList(key(7)), false).list;
+    w.command(2, Command::Accept(new)).unwrap();
+    w.run(3);
+    w.hosts[2].core.retired.clear();
+    let expected = format!("on n3; run there: kith members accept {new}");
+    assert!(problems(&w, 2).ends_with(&expected), "{}", problems(&w, 2));
+    assert_eq!(w.command(2, Command::Accept(old)), Err(Refusal::Retired));
+}
