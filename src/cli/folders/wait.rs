@@ -10,6 +10,7 @@ use crate::api::op;
 use crate::cli::args::WaitArgs;
 use crate::cli::client::{ASK_TIMEOUT, Client};
 use crate::cli::error::{CliError, Exit};
+use crate::cli::members::succession;
 use crate::cli::send::recipients::rejoined;
 use crate::cli::table::sentence;
 use crate::text::program::KITH;
@@ -21,6 +22,9 @@ pub fn wait(client: &Client, args: &WaitArgs) -> Result<(), CliError> {
         members: rejoined(client, &args.members),
         timeout_ms: Some(args.timeout_ms),
     };
+    if ask.folder.is_none() {
+        succession::check_handover(client, &ask.members)?;
+    }
     // A daemon that hangs cannot keep the timeout.
     let client = client.within(Duration::from_millis(args.timeout_ms) + ASK_TIMEOUT);
     let waited = call_and_print(&client, &op::wait_for_folders(&ask), args.json, synced_lines)?;

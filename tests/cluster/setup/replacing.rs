@@ -90,11 +90,13 @@ fn a_working_laptop_hands_over_its_folders_and_leaves_without_the_owner_key() {
     let new = Home::new("new");
     let said = new.up(&[laptop.ok(&["invite", "--replace", "laptop"]).trim()]);
     assert!(laptop.ok(&["status"]).contains("run on laptop-old: node leave"));
+    new.ok(&["folder", "accept", "notes"]);
+    has(&new, "notes");
+    let early = laptop.run(&["folder", "wait", "--for", "laptop"]);
+    assert!(early.code == Some(1) && early.stderr.contains("does not have diary"), "{early:?}");
     new.paste(&hint(&said, "folder accept --all"));
-    for folder in ["notes", "diary"] {
-        has(&new, folder);
-        laptop.ok(&["folder", "wait", folder, "--for", "laptop"]);
-    }
+    has(&new, "diary");
+    laptop.ok(&["folder", "wait", "--for", "laptop"]);
     assert!(is_the_admin_laptop(&new));
 
     let left = laptop.run(&["leave", "--yes"]);
