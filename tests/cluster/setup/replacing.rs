@@ -62,7 +62,7 @@ fn a_lost_laptop_is_replaced_and_each_remaining_step_is_shown_until_it_is_done()
         "{said}"
     );
     let accepted = new.paste(&hint(&said, "folder accept --all")).stdout;
-    assert!(accepted.contains("new recovery code"), "{accepted}");
+    assert!(accepted.contains("kithreplica1"), "{accepted}");
     has(&new, "notes");
     assert!(is_the_admin_laptop(&new));
 

@@ -43,6 +43,10 @@ impl Folder {
 
     /// Why this node must not write to a replica.
     pub(super) fn obstacle(&self, replica: &Replica) -> Option<ReplicaError> {
+        // This comes first, because no member grants a key while it holds.
+        if self.access.is_code_exposed(&self.id.0, &replica.id) {
+            return Some(ReplicaError::ExposedCode);
+        }
         if self.is_locked(replica) {
             return Some(ReplicaError::Locked);
         }
@@ -53,8 +57,7 @@ impl Folder {
                 && latest.barred.iter().any(|id| !self.access.is_outsider(id))
         });
         // Neither must a list that has lost the later code with the admin that made it.
-        let is_exposed = self.access.is_code_exposed(&self.id.0, &replica.id)
-            || is_outdated && !replica.is_asked_to_rekey()
+        let is_exposed = is_outdated && !replica.is_asked_to_rekey()
             || replica.keyring.has_replaced(&replica.listed.recovery);
         is_exposed.then_some(ReplicaError::ExposedCode).or(replica.log.doubt())
     }
