@@ -127,7 +127,7 @@ server kith config unset network.proxy
 server sh -c 'echo KITH__NETWORK__PERIOD=soon >>/etc/kith/environment'
 says KITH__NETWORK__PERIOD server kith check
 refuses 'not restarted' server dpkg -i kith_test.deb
-server sed -i '$d' /etc/kith/environment
+server sed -i /PERIOD/d /etc/kith/environment
 before=$(pid)
 server dpkg -i kith_test.deb
 [[ $(pid) != "$before" ]]
