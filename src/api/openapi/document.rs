@@ -67,7 +67,6 @@ const REFUSALS: [(&str, &str, &str); 8] = [
     LogLine,
     Missed,
     OutboxEvent,
-    crate::api::peers::query::QueryResult,
     Whole
 )))]
 struct Shapes;

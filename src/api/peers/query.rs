@@ -21,7 +21,7 @@ use crate::api::common::failure::{Code, Failure};
 use crate::api::events::{event, take_slot};
 use crate::api::hooks::has_token;
 use crate::api::operation::operations;
-use crate::api::shapes::{HexId, Whole};
+use crate::api::shapes::HexId;
 use crate::mesh::NodeId;
 use crate::mesh::query::{HandlerExit, Query, QueryOutcome, QueryProgress};
 use crate::text::program::KITH;
@@ -42,7 +42,7 @@ operations! {
     /// the API token; a browser session is not enough.
     query: post "/api/v1/query" (AskQuery);
         [tag = "steer"]
-        200 "the results as they arrive" [content_type = "text/event-stream", body = String],
+        200 "the results as they arrive" [content_type = "text/event-stream", body = QueryEvent],
         403 "the request has no API token",
         404 "a node in `to` is unknown", 409 "a node in `to` is ambiguous, banned or removed";
 }
@@ -69,6 +69,19 @@ pub struct AskQuery {
     #[serde(default)]
     pub timeout_ms: Option<u64>,
 }
+
+/// The data of one event in the stream of a query.
+#[derive(Serialize, ToSchema)]
+#[serde(untagged)]
+enum QueryEvent {
+    Result(QueryResult),
+    End(QueryEnd),
+}
+
+/// The data of the event `whole`: every node has had its result.
+#[derive(Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct QueryEnd {}
 
 /// What became of a query at one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -188,10 +201,10 @@ impl ResultStream {
         tokio::select! {
             progress = self.progress.recv() => match progress? {
                 QueryProgress::Outcome(id, outcome) => {
-                    event("result", self.result(id, &outcome), &mut text);
+                    event("result", QueryEvent::Result(self.result(id, &outcome)), &mut text);
                 }
                 QueryProgress::Done => {
-                    event("whole", Whole {}, &mut text);
+                    event("whole", QueryEvent::End(QueryEnd {}), &mut text);
                     self.progress.close();
                 }
             },
