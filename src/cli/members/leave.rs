@@ -1,12 +1,12 @@
 //! `kith leave`
 
 use std::io::{self, IsTerminal};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::{last_admin, prompt, succession};
 use crate::api::members::{AskRemoveMember, Member, MemberRole, Members};
 use crate::api::op;
-use crate::api::requests::Rejoin;
+use crate::api::requests::{AskConnect, Rejoin};
 use crate::api::shapes::Peer;
 use crate::cli::args::{Flags, LeaveArgs};
 use crate::cli::client::{Client, poll};
@@ -20,6 +20,11 @@ use crate::text::{device_argument, escape, first_few};
 
 /// How long to wait until another device shows that it knows of the removal.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
+/// Meanwhile, up to this many devices are dialled this often. A dial goes on when its wait has
+/// ended.
+const DIALS_MAX: usize = 8;
+const DIAL_EVERY: Duration = Duration::from_secs(3);
+const DIAL_AWAITED: Duration = Duration::from_millis(250);
 
 /// Removes this device from the member list, forgets the other devices, and stops the daemon.
 ///
@@ -115,8 +120,20 @@ fn remove_self(
 /// The name of a device that knows of the removal. It shows that by refusing this one.
 fn await_confirmation(client: &Client, own: &Member) -> Result<String, CliError> {
     let knows = |peer: &Peer| peer.problem.as_deref() == Some(REFUSED_AS_REMOVED);
-    let found =
-        poll(CONFIRM_TIMEOUT, || Ok(client.call(&op::peers())?.peers.into_iter().find(knows)))?;
+    let mut dialled = Instant::now();
+    let found = poll(CONFIRM_TIMEOUT, || {
+        let peers = client.call(&op::peers())?.peers;
+        // The daemon's own next dial may be far off.
+        if dialled.elapsed() >= DIAL_EVERY {
+            for addr in peers.iter().filter_map(|peer| peer.addr).take(DIALS_MAX) {
+                let ask = AskConnect { addr: addr.to_string() };
+                // A refusal is the hoped-for result, and shows among the peers.
+                let _ = client.within(DIAL_AWAITED).reply(&op::connect(&ask));
+            }
+            dialled = Instant::now();
+        }
+        Ok(peers.into_iter().find(knows))
+    })?;
     found.map(|peer| peer.label).ok_or_else(|| {
         let why =
             "it is recorded here, and kith keeps running to tell the first device that it reaches";
