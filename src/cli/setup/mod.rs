@@ -19,7 +19,7 @@ pub use self::restart::{relaunch, restart};
 pub use self::system::trial;
 pub use self::up::up;
 
-use self::runner::Runner;
+use self::runner::{Runner, unit_command};
 use super::args::{Flags, StopArgs};
 use super::client::Client;
 use super::config_file::shown;
@@ -28,9 +28,9 @@ use super::own_node::OwnNode;
 use super::terminal_style::print;
 use super::{daemon, ssh};
 use crate::api::op;
+use crate::os::inspect::SystemdUnit;
 use crate::os::service::TRAITS;
 use crate::store::log_file::LOG_FILE;
-use crate::text::in_shell;
 use crate::text::program::{KITH, PROGRAM};
 
 /// Whether `up` has started this node before.
@@ -106,18 +106,13 @@ fn existing_node(flags: &Flags) -> Result<OwnNode, CliError> {
 /// Like [`existing_node`], for a command that disables the service, which kith must have installed.
 fn user_node(flags: &Flags) -> Result<OwnNode, CliError> {
     let node = existing_node(flags)?;
-    let (unit, option) = match node.unit() {
-        Some(unit) => (unit, ""),
-        None => match Runner::of(&node)?.foreign_unit() {
-            Some(unit) => (unit.name, if unit.of_user { " --user" } else { "" }),
-            None => return Ok(node),
-        },
+    let unit = match node.unit() {
+        Some(name) => Some(SystemdUnit { name, of_user: false, restarts: None }),
+        None => Runner::of(&node)?.foreign_unit(),
     };
-    let what = if option.is_empty() {
-        "this node is a system service"
-    } else {
-        "this node has its own unit"
-    };
-    let remedy = format!("stop it with: systemctl{option} disable --now {}", in_shell(unit));
+    let Some(unit) = unit else { return Ok(node) };
+    let what =
+        if unit.of_user { "this node has its own unit" } else { "this node is a system service" };
+    let remedy = format!("stop it with: {}", unit_command(&unit, "disable --now"));
     Err(CliError::usage(what, "this command manages only the services of kith up", &remedy))
 }

@@ -26,7 +26,7 @@ fn rehearse(node: &OwnNode) -> Result<&'static str, CliError> {
             return Ok(PARTLY);
         }
         profile::check_running(node)?;
-        runner.check_program()?;
+        runner.check_program(runner.active_manager())?;
     }
     Ok("kith could start again\n")
 }

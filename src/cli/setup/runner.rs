@@ -135,7 +135,7 @@ impl<'a> Runner<'a> {
             self.restart_in_place(&unit)?;
             return Ok(format!("has restarted as your service {}", escape(&unit.name)));
         }
-        let manager = self.manager.as_ref().filter(|manager| self.service.is_active(manager));
+        let manager = self.active_manager();
         self.relaunch(&dir, manager)?;
         Ok(match manager {
             Some(_) => format!("has restarted as the {} {}", TRAITS.service, self.service.name()),
@@ -233,18 +233,20 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Fails if the user service is running, and its program could not start.
-    pub fn check_program(&self) -> Result<(), CliError> {
-        let manager = self.manager.as_ref().filter(|manager| self.service.is_active(manager));
+    /// The service manager, if it is running the user service.
+    pub fn active_manager(&self) -> Option<&Manager> {
+        self.manager.as_ref().filter(|manager| self.service.is_active(manager))
+    }
+
+    /// Fails if the program that a manager has for the user service could not start.
+    pub fn check_program(&self, manager: Option<&Manager>) -> Result<(), CliError> {
         let program = manager.and_then(|manager| self.service.program(manager));
         program.map_or(Ok(()), |program| preflight::check_program(&program, &self.node.flags))
     }
 
     /// Has a process of its own replace the running daemon, because this one may end with the daemon.
     fn relaunch(&self, dir: &Path, manager: Option<&Manager>) -> Result<Client, CliError> {
-        if let Some(program) = manager.and_then(|manager| self.service.program(manager)) {
-            preflight::check_program(&program, &self.node.flags)?;
-        }
+        self.check_program(manager)?;
         let running = daemon::find(&self.node.flags)?.dir.unwrap_or_else(|| dir.into());
         let running =
             absolute(running).map_err(|error| failed("cannot find the state directory", &error))?;
