@@ -10,25 +10,11 @@
 //! the settings, the HTTP API and the protocol.
 #![forbid(unsafe_code)]
 
-pub mod actors;
-pub mod alarms;
-pub mod api;
 pub mod cli;
 pub mod daemon;
-pub mod hooks;
 pub mod link;
-pub mod logs;
-pub mod net;
-pub mod settings;
-pub mod store;
-#[cfg(test)]
-mod tests;
-pub mod text;
 
-pub use kith_core::{
-    backoff, folders, mail, members, mesh, pieces, seconds, streams, wire, wiring,
-};
-pub use kith_os as os;
+pub use kith_api::*;
 
 /// The main function: runs the daemon or the command on the command line.
 pub fn main() -> std::process::ExitCode {

@@ -21,7 +21,9 @@ struct Source {
 impl Source {
     fn room(&self) -> &str {
         let inner = self.path.strip_prefix("src/").unwrap_or("");
-        let inner = inner.strip_prefix("core/").unwrap_or(inner);
+        let guests = ["settings/logs", "actors/hooks", "actors/alarms", "core/"];
+        let is_guest = guests.iter().any(|guest| inner.starts_with(guest));
+        let inner = inner.split_once('/').filter(|_| is_guest).map_or(inner, |(_, rest)| rest);
         inner.split('/').next().unwrap_or("").trim_end_matches(".rs")
     }
 
@@ -55,7 +57,7 @@ fn sources(dir: &str) -> Vec<Source> {
     let read = |path: &PathBuf| {
         let text = fs::read_to_string(path).expect("our own file");
         let path = path.strip_prefix(root()).expect("below").to_string_lossy().into_owned();
-        let test = ["tests", "samples", "examples"]
+        let test = ["tests", "testing", "samples", "examples"]
             .iter()
             .any(|t| path.contains(&format!("/{t}/")) || path.ends_with(&format!("/{t}.rs")));
         let body = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
@@ -118,96 +120,31 @@ fn none(wrong: Vec<String>) {
     assert!(wrong.is_empty(), "\n{}\n", wrong.join("\n"));
 }
 
-/// The rooms (top-level modules) that each room may use. Rooms that are not listed may use none.
-const MAY_KNOW: [(&str, &[&str]); 25] = [
-    ("mesh", &["mesh", "wire", "text", "streams", "seconds", "backoff"]),
-    ("wire", &["wire", "mesh", "pieces", "mail", "streams", "folders", "members"]),
-    ("members", &["members", "wire", "mesh", "text", "backoff"]),
-    ("streams", &["streams", "wire", "mesh", "text"]),
-    ("pieces", &["pieces", "wire", "mesh", "text", "backoff"]),
-    ("mail", &["mail", "wire", "mesh", "text", "seconds", "backoff"]),
-    ("folders", &["folders", "wire", "mesh", "pieces", "text", "backoff"]),
-    ("text", &["text", "os"]),
-    ("seconds", &[]),
-    ("backoff", &[]),
-    ("wiring", &["mesh", "wire", "pieces", "mail", "streams", "folders", "members"]),
-    // A crate of its own, in which `net` is its own module.
-    ("os", &["os", "net"]),
-    ("logs", &["logs"]),
-    ("hooks", &["hooks", "os", "mesh", "text", "settings", "alarms", "wire"]),
-    ("link", &["link", "os", "store", "net", "text", "pieces"]),
-    ("alarms", &["alarms"]),
-    (
-        "settings",
-        &[
-            "settings", "logs", "mesh", "pieces", "mail", "text", "streams", "wire", "seconds",
-            "members", "os",
-        ],
-    ),
-    (
-        "store",
-        &["store", "os", "mesh", "wire", "pieces", "mail", "folders", "text", "streams", "members"],
-    ),
-    (
-        "net",
-        &[
-            "net", "mesh", "wire", "pieces", "mail", "folders", "store", "text", "streams",
-            "members", "os",
-        ],
-    ),
-    (
-        "actors",
-        &[
-            "actors", "net", "store", "settings", "logs", "mesh", "wire", "pieces", "mail",
-            "alarms", "folders", "text", "wiring", "streams", "os", "members", "hooks", "backoff",
-        ],
-    ),
-    (
-        "api",
-        &[
-            "api", "actors", "settings", "store", "net", "logs", "mesh", "pieces", "mail",
-            "alarms", "folders", "wire", "text", "streams", "members", "hooks", "os",
-        ],
-    ),
-    (
-        "cli",
-        &[
-            "cli", "api", "settings", "store", "mesh", "pieces", "mail", "text", "actors",
-            "streams", "os", "members", "net", "wire", "hooks", "link", "backoff",
-        ],
-    ),
-    (
-        "daemon",
-        &[
-            "daemon", "actors", "api", "cli", "logs", "mail", "mesh", "net", "alarms", "settings",
-            "store", "text", "wire", "os", "members",
-        ],
-    ),
-    ("lib", &[]),
-    ("main", &[]),
+/// Cargo keeps the packages in order. These modules must not use all that their package can.
+const MUST_NOT_KNOW: [(&str, &[&str]); 6] = [
+    ("wire", &["wiring"]),
+    ("logs", &["settings", "mesh", "text", "os"]),
+    ("alarms", &["actors", "hooks", "net", "store", "settings"]),
+    ("hooks", &["actors", "net", "store"]),
+    ("link", &["daemon", "cli", "api", "actors", "settings"]),
+    ("cli", &["daemon", "alarms", "logs", "folders"]),
 ];
 
 #[test]
 fn knowledge_flows_in_one_direction() {
     let mut wrong = Vec::new();
-    for source in product() {
-        let room = source.room();
-        let may = MAY_KNOW.iter().find(|(name, _)| *name == room);
-        let Some((_, may)) = may else {
-            wrong.push(format!(
-                "{}: a new room; say in tests/tidy.rs whom it may know",
-                source.path
-            ));
-            continue;
-        };
-        for (line, named) in rooms_named(&source) {
-            let is_room = MAY_KNOW.iter().any(|(name, _)| *name == named);
-            if is_room && !may.contains(&named.as_str()) {
-                wrong.push(format!(
-                    "{}:{line}: {room} must not know {named}; let the caller hand in what is needed, or \
-                     move the common part to a room below both",
-                    source.path
-                ));
+    for (room, unknown) in MUST_NOT_KNOW {
+        let own = Vec::from_iter(product().into_iter().filter(|source| source.room() == room));
+        assert!(!own.is_empty(), "there is no {room}");
+        for source in own {
+            for (line, named) in rooms_named(&source) {
+                if unknown.contains(&named.as_str()) {
+                    wrong.push(format!(
+                        "{}:{line}: {room} must not know {named}; let the caller hand in what is needed, or \
+                         move the common part to a room below both",
+                        source.path
+                    ));
+                }
             }
         }
     }
@@ -231,8 +168,7 @@ fn the_pure_rooms_touch_nothing_of_the_world() {
         ("HashMap", "BTreeMap: a run must be replayed from its seed"),
     ];
     let mut wrong = Vec::new();
-    let pure = ["mesh", "wire", "streams", "pieces", "mail", "folders", "members", "wiring"];
-    for source in product().iter().filter(|s| pure.contains(&s.room())) {
+    for source in product().iter().filter(|source| source.path.starts_with("src/core/")) {
         for (number, line) in source.lines.iter().enumerate() {
             for (word, instead) in WORLD.iter().filter(|(word, _)| says(line, word)) {
                 let at = format!("{}:{}", source.path, number + 1);
@@ -376,7 +312,7 @@ fn tests_are_not_silently_left_out_and_name_no_machine() {
     let ignore = ["#[", "ignore]"].concat();
     let homes = [["/ho", "me/"].concat(), ["/wo", "rk/"].concat(), ["/ro", "ot/"].concat()];
     let excused = "/home/bob";
-    for source in ["src", "tests", "examples"].into_iter().flat_map(sources) {
+    for source in ["src", "tests"].into_iter().flat_map(sources) {
         for (number, line) in source.lines.iter().enumerate() {
             let at = format!("{}:{}", source.path, number + 1);
             if line.contains(&ignore) {
@@ -625,15 +561,6 @@ fn the_help_uses_standard_terms() {
         }
     }
     none(wrong);
-}
-
-#[test]
-fn nobody_knows_the_daemon_but_main() {
-    let knows =
-        |s: &Source| s.lines.iter().any(|l| says(l, "crate::daemon") || says(l, "kith::daemon"));
-    let who =
-        product().into_iter().filter(|s| knows(s) && s.room() != "main" && s.room() != "daemon");
-    none(who.map(|s| format!("{}: only main puts a daemon together", s.path)).collect());
 }
 
 /// Tests the checks themselves.

@@ -86,11 +86,11 @@ pub struct Generation {
     pub(super) folders: Addr<Folders>,
     /// Closes when the actors outside the mesh have ended, and the last call of their workers has returned.
     running: watch::Sender<()>,
-    #[cfg(test)]
+    #[cfg(feature = "testing")]
     pub(super) files: Workers<crate::store::pieces::PieceStore>,
-    #[cfg(test)]
+    #[cfg(feature = "testing")]
     pub(super) letters: Workers<crate::store::letters::LetterStore>,
-    #[cfg(test)]
+    #[cfg(feature = "testing")]
     pub(super) crypto: Workers<Arc<RealSealer>>,
     /// What connections of this generation use.
     pub ports: Arc<connection::Ports>,
@@ -275,11 +275,11 @@ impl Generation {
             forwarder,
             folders,
             running,
-            #[cfg(test)]
+            #[cfg(feature = "testing")]
             files: quick,
-            #[cfg(test)]
+            #[cfg(feature = "testing")]
             letters: writer,
-            #[cfg(test)]
+            #[cfg(feature = "testing")]
             crypto,
             ports,
         }

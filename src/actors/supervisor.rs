@@ -10,6 +10,8 @@ mod lan;
 mod pending;
 mod settings;
 mod systemd;
+#[cfg(feature = "testing")]
+pub mod testing;
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;
@@ -51,8 +53,8 @@ const FLUSH: Duration = Duration::from_secs(2);
 const STOP: Duration = Duration::from_secs(5);
 /// Maximum time for the API to send its last answers.
 const LAST_ANSWERS: Duration = Duration::from_millis(500);
-/// Wait before a failed leaf actor is started again; doubles up to [`LEAF_WAIT_MAX`].
-const LEAF_WAIT: Duration = Duration::from_millis(200);
+/// Wait before a failed leaf actor is started again; doubles up to `LEAF_WAIT_MAX`.
+pub const LEAF_WAIT: Duration = Duration::from_millis(200);
 const LEAF_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The wait returns to [`LEAF_WAIT`] once no leaf actor has ended for this long.
 const LEAF_STABLE: Duration = Duration::from_secs(60);
@@ -472,6 +474,3 @@ impl Handler<Shutdown> for Supervisor {
         self.begin_stop(why, leave, ctx);
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -25,12 +25,16 @@ mod peers;
 pub mod requests;
 mod restart;
 mod routes;
-#[cfg(test)]
-pub(crate) mod samples;
+#[cfg(any(test, feature = "testing"))]
+#[allow(missing_docs, reason = "for tests")]
+pub mod samples;
 mod settings;
 pub mod shapes;
+#[cfg(any(test, feature = "testing"))]
+#[allow(missing_docs, reason = "for tests")]
+pub mod testing;
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 mod ui;
 
 pub use crate::actors::services::Services;

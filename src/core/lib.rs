@@ -8,14 +8,12 @@
 //! The Rust API is internal to the program `kith` and may change in any version.
 #![forbid(unsafe_code)]
 
-pub mod backoff;
-pub mod folders;
-pub mod mail;
-pub mod members;
-pub mod mesh;
-pub mod pieces;
-pub mod seconds;
-pub mod streams;
-pub mod text;
 pub mod wire;
 pub mod wiring;
+
+pub use kith_folders::folders;
+pub use kith_mail::mail;
+pub use kith_members::members;
+pub use kith_mesh::{backoff, mesh, seconds, text};
+pub use kith_pieces::pieces;
+pub use kith_streams::streams;

@@ -70,6 +70,7 @@ pub mod service;
 pub mod shell;
 pub mod signals;
 pub mod stdio;
+pub mod testing;
 pub mod timeout;
 pub mod usage;
 

@@ -82,11 +82,9 @@ impl BookDb {
         self.path.as_deref().and_then(Path::parent)
     }
 
-    /// A book that cannot be saved.
-    #[cfg(test)]
-    pub(crate) fn broken() -> BookDb {
-        let nowhere = std::env::current_exe().expect("a test").join(BOOK_FILE);
-        BookDb { path: Some(nowhere), database: None, saved: AddressBook::default() }
+    /// An empty book whose file is not opened before the first save.
+    pub fn at(path: PathBuf) -> BookDb {
+        BookDb { path: Some(path), database: None, saved: AddressBook::default() }
     }
 
     /// Writes the changes in `book` since the last save, in one transaction that is on disk when this returns. Returns

@@ -127,7 +127,7 @@ impl Identity {
     }
 
     /// The private key in PKCS#8 version 1, which all tools can read. Zeroed when dropped.
-    pub(crate) fn pkcs8(&self) -> Result<Document, IdentityError> {
+    pub fn pkcs8(&self) -> Result<Document, IdentityError> {
         self.pair.to_pkcs8v1().map_err(|_| IdentityError::Crypto)
     }
 

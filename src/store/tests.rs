@@ -25,7 +25,7 @@ impl SmallDisk {
         if mount.is_ok_and(|status| status.success()) {
             return Some(SmallDisk(dir));
         }
-        crate::tests::skipped("mounting a small disk needs root");
+        crate::os::testing::skipped("mounting a small disk needs root");
         None
     }
 
@@ -73,7 +73,7 @@ impl ThinDisk {
         if made.is_ok_and(|status| status.success()) && disk.attach() {
             return Some(disk);
         }
-        crate::tests::skipped("a disk in a file needs mkfs.ext4 and loop devices");
+        crate::os::testing::skipped("a disk in a file needs mkfs.ext4 and loop devices");
         None
     }
 

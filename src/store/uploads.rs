@@ -320,7 +320,7 @@ mod tests {
         };
         let [same, changed, renamed, moved] = ["same", "changed", "renamed", "moved"].map(handed);
         if getxattr(&same, MARK, &mut [0; MARK_BYTES_MAX]).is_err() {
-            return crate::tests::skipped("this disk has no extended attributes");
+            return crate::os::testing::skipped("this disk has no extended attributes");
         }
         assert!([&same, &changed, &renamed, &moved].iter().all(|path| uploads.is_untouched(path)));
         let (copy, mark) =

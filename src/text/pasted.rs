@@ -66,21 +66,21 @@ pub fn find_all<T: Code>(text: &str) -> Result<Vec<T>, T::Err> {
     }
 }
 
-impl Code for kith_core::folders::replica::code::RecoveryCode {
+impl Code for crate::folders::replica::code::RecoveryCode {
     const PREFIX: &str = "kithreplica";
 }
 
-impl Code for kith_core::members::OwnerKey {
+impl Code for crate::members::OwnerKey {
     const PREFIX: &str = "kithrecover";
 }
 
-impl Code for kith_core::folders::ticket::FolderTicket {
+impl Code for crate::folders::ticket::FolderTicket {
     const PREFIX: &str = "kithfolder";
 }
 
 #[cfg(test)]
 mod tests {
-    use kith_core::members::{BadRecoveryCode, OwnerKey};
+    use crate::members::{BadRecoveryCode, OwnerKey};
     use proptest::prelude::*;
 
     use super::*;

@@ -202,11 +202,21 @@ fn make_empty(dir: &Path) -> io::Result<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::samples;
 
     #[test]
     fn a_label_chooses_no_directory() {
-        let letter = samples::came(1, samples::id(2), b"");
+        let letter = InLetter {
+            seq: 1,
+            id: crate::mail::LetterId([0x11; 16]),
+            from: crate::mesh::NodeId([0x22; 32]),
+            created_ms: 0,
+            order: 0,
+            received_ms: 0,
+            seen_until_ms: u64::MAX,
+            read: false,
+            request: false,
+            body: Vec::new(),
+        };
         for (label, name) in [
             ("bob", "bob-11111111"),
             ("../../etc/\u{202e}x\0", "etcx-11111111"),

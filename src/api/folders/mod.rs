@@ -32,7 +32,7 @@ pub use history::{
     PathVersion, RestoreFailure, Restored, VersionKind,
 };
 pub(super) use list::current;
-#[cfg(test)]
+#[cfg(any(test, feature = "testing"))]
 pub(super) use list::described;
 pub use lookup::{FolderLookupError, find};
 pub use membership::{AddedFolder, AskFolder, AskLeaveFolder, LeftFolder};

@@ -286,7 +286,7 @@ async fn the_route_needs_the_token_and_counts_what_the_api_answers() {
 
 /// The words in a file that look like names of metrics.
 fn named_in(path: &str) -> BTreeSet<String> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path);
     let text = std::fs::read_to_string(&path).unwrap();
     let word = |c: char| c.is_ascii_lowercase() || c == '_';
     let words = text.split(|c| !word(c));
@@ -311,7 +311,8 @@ async fn dashboard_alerts_and_docs_name_only_series_that_there_are() {
         let unknown: Vec<_> = named.iter().filter(|name| !series.contains(&***name)).collect();
         assert!(unknown.is_empty(), "{path} names what is not told: {unknown:?}");
     }
-    let dashboard = Path::new(env!("CARGO_MANIFEST_DIR")).join("dist/grafana/kith.json");
+    let dashboard =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join("dist/grafana/kith.json");
     let json: serde_json::Value =
         serde_json::from_slice(&std::fs::read(dashboard).unwrap()).expect("it is JSON");
     let variables = json["templating"]["list"].as_array().unwrap();

@@ -110,7 +110,7 @@ fn example(path: &str) -> String {
 /// `web/types.mjs` makes the types of the page from the committed document.
 #[test]
 fn the_committed_document_is_made_from_the_routes() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/web/openapi.json");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../web/openapi.json");
     let committed = std::fs::read_to_string(path).unwrap_or_default();
     if serde_json::from_str::<Value>(&committed).ok() != Some(read()) {
         std::fs::write(path, format!("{:#}\n", read())).unwrap();

@@ -182,7 +182,7 @@ async fn a_copy_that_a_browser_handed_over_is_deleted_if_nobody_else_uses_it() {
     fake.show(|view| Arc::make_mut(&mut view.files)[0].path = path.clone());
     let (_, answer) = json_of(call(&api, copy()).await);
     if answer["path"].is_null() {
-        return crate::tests::skipped("this disk has no extended attributes");
+        return crate::os::testing::skipped("this disk has no extended attributes");
     }
     assert_eq!(answer["path"], json!(path));
     fake.show(|view| Arc::make_mut(&mut view.files)[1].path = dir.path().join("received"));

@@ -3,14 +3,11 @@
 use serde_json::json;
 
 use super::{Fake, get, id, post};
-use crate::members::invitation::{Issued, MemberInvitation};
+pub use crate::api::testing::members::recovery_code;
+use crate::members::invitation::MemberInvitation;
 use crate::members::presence::{Contact, Enforcement};
-use crate::members::{Command, ListId, MemberRow, Outcome, OwnerKey, Removal, Role};
+use crate::members::{ListId, MemberRow, Role};
 use crate::wire::bounded::Text;
-
-pub fn recovery_code() -> String {
-    OwnerKey::from_seed([7; 32]).code()
-}
 
 /// Gives the fake a list with two members called twin, and a removed node that was called bob too.
 pub fn enable(fake: &Fake) {
@@ -35,27 +32,6 @@ pub fn enable(fake: &Fake) {
         row(4, "twin", Role::Member, Enforcement::Enforcing),
         row(5, "bob", Role::Removed, Enforcement::Enforcing),
     ];
-}
-
-/// What the fake answers to a command.
-pub fn outcome(command: Command) -> Outcome {
-    match command {
-        Command::Remove { .. } => {
-            Outcome::Removed(Removal { name: "bob".into(), revoked: 1, ..Removal::default() })
-        }
-        Command::Invite { token, terms } => Outcome::Invited(Issued {
-            succession: Default::default(),
-            token,
-            terms,
-            created_ms: 5,
-            used_by: Vec::new(),
-            revoked: false,
-            fresh: true,
-            expired: false,
-        }),
-        Command::ExportKey => Outcome::Key(OwnerKey::from_seed([7; 32])),
-        _ => Outcome::Done,
-    }
 }
 
 #[actix::test]

@@ -20,7 +20,7 @@ pub(in crate::api) const POLICY: &str = "default-src 'none'; script-src 'self'; 
 const FOR_EVER: &str = "public, max-age=31536000, immutable";
 
 #[derive(RustEmbed)]
-#[folder = "web/dist"]
+#[folder = "../../web/dist"]
 struct Page;
 
 /// The file at a path, and its media type.

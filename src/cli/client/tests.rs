@@ -15,7 +15,7 @@ use crate::api::Drain;
 use crate::api::requests::AskGet;
 use crate::api::samples::{file, letter_id, shared, view};
 use crate::api::shapes::{Graph, Shaped};
-use crate::api::tests::{Fake, TOKEN, bob_says, facts, services};
+use crate::api::testing::{Fake, TOKEN, bob_says, facts, services};
 use crate::mail::LetterId;
 use crate::mail::rows::{InLetter, LetterState};
 use crate::pieces::rows::TransferPhase;

@@ -1,7 +1,7 @@
 //! Tests of the folder commands against the API with a fake actor.
 
 use super::*;
-use crate::api::tests::Fake;
+use crate::api::testing::Fake;
 use crate::cli::Exit;
 use crate::cli::args::{FolderMode, OneFolder, RestoreArgs, WaitArgs};
 use crate::cli::client::tests::daemon;

@@ -20,13 +20,14 @@ use super::record::{CARRIES, Record, STREAMS, SignedCard};
 use super::token_bucket::TokenBucket;
 use super::topology::events::Effect;
 use super::{NodeId, Time, shortest_path};
-use crate::streams::frame::CARRIERS_MAX;
 use crate::wire::bounded::List;
 
 pub use message::{
     PATH_MAX, RouteHop, RoutePath, RoutedMessage, RoutedPayload, TraceError, TraceReport,
 };
 
+/// Maximum number of nodes on the path of a carried stream, including the last node.
+pub const CARRIERS_MAX: usize = 8;
 /// Maximum number of our own probes that are not answered yet.
 const PROBES_MAX: usize = 64;
 /// How long a probe may take with all its attempts.

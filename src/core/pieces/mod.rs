@@ -21,7 +21,7 @@ pub mod holding;
 mod id;
 pub mod manifest;
 pub mod names;
-pub(crate) mod rate_limit;
+pub mod rate_limit;
 pub mod rows;
 pub mod sha256;
 pub mod ticket;

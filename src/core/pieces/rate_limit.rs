@@ -10,7 +10,7 @@ const BURST: Duration = Duration::from_millis(100);
 
 /// A limit in bytes a second.
 #[derive(Clone, Debug)]
-pub(crate) struct ByteRateLimit {
+pub struct ByteRateLimit {
     /// Bytes a second; 0: no limit.
     per_second: u64,
     /// When the next bytes may pass.
@@ -18,6 +18,7 @@ pub(crate) struct ByteRateLimit {
 }
 
 impl ByteRateLimit {
+    /// A limit of this many bytes a second; 0: no limit.
     pub fn new(per_second: u64) -> ByteRateLimit {
         ByteRateLimit { per_second, next: Time(0) }
     }

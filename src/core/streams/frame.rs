@@ -3,10 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::mesh::NodeId;
+pub use crate::mesh::route::CARRIERS_MAX;
 use crate::wire::bounded::{List, Text};
 
-/// Maximum number of nodes on the path of a carried stream, including the last node.
-pub const CARRIERS_MAX: usize = 8;
 /// Maximum length of the reason for a reset, bytes of UTF-8.
 pub const WHY_BYTES_MAX: usize = 256;
 

@@ -6,17 +6,12 @@
 use serde::{Deserialize, Serialize};
 
 use super::bounded::Blob;
-use super::frame::{Frame, HEADER_BYTES, PAYLOAD_BYTES_MAX};
+use super::{Frame, HEADER_BYTES, PAYLOAD_BYTES_MAX};
 use crate::folders::frame::FolderFrame;
+pub use kith_base::wire::compression::{compress, looks_compressible};
 
 /// Maximum decompressed length of a chunk. The link's reader decompresses it, so it must not take long.
 pub const COMPRESSED_CHUNK_BYTES_MAX: usize = 1 << 20;
-/// Shorter data is not compressed.
-const BYTES_MIN: usize = 256;
-/// Compression must save this many bytes, which its announcement costs, and a 32nd of the data.
-const SAVING_MIN: usize = 32;
-/// [`looks_compressible`] tests this many samples of this length.
-const SAMPLES: (usize, usize) = (4, 4 << 10);
 /// The zstd level for frames. They consist of paths and hashes, which higher levels do not shrink further.
 const FRAME_LEVEL: i32 = 1;
 
@@ -51,25 +46,6 @@ pub struct CompressedChunk {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("it sent invalid compressed data")]
 pub struct InvalidCompression;
-
-/// Compresses data. None if that saves too little.
-pub fn compress(bytes: &[u8], level: i32) -> Option<Vec<u8>> {
-    if bytes.len() < BYTES_MIN {
-        return None;
-    }
-    let most = bytes.len() - bytes.len() / 32 - SAVING_MIN;
-    // zstd fails only if memory runs out. The data is then sent as it is.
-    zstd::bulk::compress(bytes, level).ok().filter(|compressed| compressed.len() <= most)
-}
-
-/// Whether any of a few samples can be compressed. This costs a fraction of [`compress`].
-pub fn looks_compressible(bytes: &[u8]) -> bool {
-    let (count, length) = SAMPLES;
-    bytes.len() <= 2 * count * length
-        || bytes
-            .chunks_exact(bytes.len() / count)
-            .any(|section| compress(&section[..length], 1).is_some())
-}
 
 /// Decompresses data that must fill the buffer exactly. Memory use does not depend on what the data claims.
 pub fn decompress(compressed: &[u8], buffer: &mut [u8]) -> Result<(), InvalidCompression> {
@@ -134,7 +110,7 @@ mod tests {
         assert!(looks_compressible(&text) && compress(&text, 3).is_some());
         assert!(!looks_compressible(&noise) && compress(&noise, 3).is_none());
         assert!(looks_compressible(&[noise, text].concat()));
-        assert!(compress(&[0; BYTES_MIN - 1], 3).is_none());
+        assert!(compress(&[0; kith_base::wire::compression::BYTES_MIN - 1], 3).is_none());
     }
 
     #[test]

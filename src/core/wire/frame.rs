@@ -22,6 +22,7 @@ use crate::mesh::shouts::ShoutMessage;
 use crate::pieces::BLOCK_BYTES;
 use crate::pieces::frame::PieceFrame;
 use crate::streams::{StreamFrame, StreamId};
+use crate::wire::PAYLOAD_BYTES_MAX;
 use crate::wire::bounded::{List, Text};
 use crate::wire::compression::CompressedFrame;
 
@@ -31,21 +32,10 @@ pub const VERSION: u16 = 1;
 pub const LENGTH_BYTES: usize = 4;
 /// Bytes of length and kind.
 pub const HEADER_BYTES: usize = LENGTH_BYTES + 1;
-/// Maximum length of a payload.
-pub const PAYLOAD_BYTES_MAX: usize = 64 * 1024;
 /// Bytes of the request and the offset, which follow the kind in the frame of a block.
 pub const GIVE_BYTES: usize = 12;
 /// Bytes of the stream's number, which follows the kind in a frame with bytes of a stream.
 pub const STREAM_BYTES: usize = 4;
-/// Minimum length of a block that is not the last one of its request. Shorter blocks are refused, because each block
-/// costs the receiver as much work as about a thousand bytes.
-pub const BLOCK_BYTES_MIN: usize = 4 * 1024;
-/// A long frame carries this many bytes of a file or of a stream. The kernel sends it as one large packet, which has at
-/// most 45 segments of 1,428 bytes. This is also true if another node carries the link, so that the frame is encrypted
-/// twice. A few bytes more would need a second packet, which costs the kernel as much as the first.
-pub const FILLING_BYTES: usize = 64_000;
-/// Maximum length of a chunk of a file: four long frames. Each chunk is read from the disk and sent as a whole.
-pub const CHUNK_BYTES: u32 = 4 * FILLING_BYTES as u32;
 /// Maximum length of a frame (kind and payload) once the peer is authenticated.
 pub const LINK_BYTES_MAX: usize = 1 + GIVE_BYTES + BLOCK_BYTES;
 /// Maximum length of a frame (kind and payload) before the peer is authenticated.
@@ -418,6 +408,7 @@ mod tests {
     use crate::mail::frame::KeptLetterFrame;
     use crate::mail::rows::KeptLetter;
     use crate::mesh::gossip::{BUCKETS, BroadcastId, BucketSet, EagerPush, RecordVersions};
+    use crate::wire::FILLING_BYTES;
     use std::net::SocketAddr;
     use std::sync::Arc;
 

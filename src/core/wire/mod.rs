@@ -2,14 +2,15 @@
 //!
 //! PURE: knows the messages on a link and their encoding, but no socket.
 
-pub mod bounded;
 pub mod compression;
 pub mod compression_tuner;
 mod frame;
 
 pub use frame::{
-    BLOCK_BYTES_MIN, BlockHeader, ByeFrame, CHUNK_BYTES, FILLING_BYTES, Frame, FrameError,
-    GIVE_BYTES, HEADER_BYTES, Hello, LENGTH_BYTES, LINK_BYTES_MAX, Lane, LaneLimits, OnionPacket,
-    PAYLOAD_BYTES_MAX, STREAM_BYTES, UNTRUSTED_BYTES_MAX, VERSION, decode, encode, frame_len,
-    is_block, is_stream_data, stream_data_head, stream_data_len,
+    BlockHeader, ByeFrame, Frame, FrameError, GIVE_BYTES, HEADER_BYTES, Hello, LENGTH_BYTES,
+    LINK_BYTES_MAX, Lane, LaneLimits, OnionPacket, STREAM_BYTES, UNTRUSTED_BYTES_MAX, VERSION,
+    decode, encode, frame_len, is_block, is_stream_data, stream_data_head, stream_data_len,
+};
+pub use kith_base::wire::{
+    BLOCK_BYTES_MIN, CHUNK_BYTES, FILLING_BYTES, PAYLOAD_BYTES_MAX, bounded,
 };

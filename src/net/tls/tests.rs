@@ -281,7 +281,7 @@ fn what_openssl_thinks_of_us() {
         Command::new("openssl").args(args).current_dir(dir.path()).stderr(Stdio::null()).status()
     };
     let Ok(made) = openssl(&["genpkey", "-algorithm", "ed25519", "-out", "key.pem"]) else {
-        return crate::tests::skipped("there is no openssl here");
+        return crate::os::testing::skipped("there is no openssl here");
     };
     assert!(made.success());
     let req = ["req", "-x509", "-key", "key.pem", "-out", "cert.pem", "-days", "3650"];

@@ -286,7 +286,7 @@ mod tests {
         let mut unzip = Command::new("unzip");
         unzip.args(args).env("LC_ALL", "C.UTF-8").current_dir(dir);
         let Ok(done) = unzip.output() else {
-            crate::tests::skipped("unzip is not installed");
+            crate::os::testing::skipped("unzip is not installed");
             return None;
         };
         assert!(done.status.success(), "{done:?}");

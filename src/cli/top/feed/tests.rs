@@ -3,7 +3,7 @@ use std::sync::{Arc, Mutex};
 
 use super::*;
 use crate::api::samples::fetching;
-use crate::api::tests::Fake;
+use crate::api::testing::Fake;
 use crate::cli::client::tests::daemon;
 
 /// Maximum number of streams of a daemon.

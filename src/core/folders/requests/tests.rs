@@ -3,7 +3,7 @@ use super::*;
 use crate::folders::delta::Slices;
 use crate::folders::entry::Content;
 use crate::folders::layout::Part;
-use crate::wire::{Frame, encode};
+use crate::wire::PAYLOAD_BYTES_MAX;
 
 const PEER: NodeId = NodeId([1; 32]);
 const FOLDER: FolderId = FolderId([0; 16]);
@@ -89,7 +89,7 @@ fn a_bundle_has_one_folder_and_fits_into_a_frame() {
         let part = FilePart { part: Part::Slices(0, Slices([1 << 63; 2])), ..piece(&path, 128) };
         (0..=PARTS_MAX).for_each(|_| requests.add(START, PEER, part.clone(), Bundled, &mut out));
         let Some(Effect::Ask { frame, .. }) = out.pop() else { panic!("no request") };
-        assert!(encode(&Frame::Folders(frame)).is_ok());
+        assert!(postcard::to_stdvec(&frame).unwrap().len() <= PAYLOAD_BYTES_MAX);
     }
     let (mut requests, mut out) = (with_bundles(), Vec::new());
     for folder in [FOLDER, FolderId([1; 16])] {

@@ -3,7 +3,7 @@
 use data_encoding::HEXLOWER;
 
 use super::world::World;
-use super::{id, name, owner, remove};
+use super::{framed, id, name, owner, remove};
 use crate::members::Command;
 use crate::members::frame::{MemberFrame, Rejection, Summary};
 use crate::members::invitation::{MemberInvitation, Terms, Token};
@@ -12,7 +12,6 @@ use crate::members::removal_time::time_in;
 use crate::mesh::access::FolderRole;
 use crate::mesh::invitation::Place;
 use crate::wire::bounded::{List, Text};
-use crate::wire::{Frame, encode};
 
 #[test]
 fn formats_keep_their_bytes() {
@@ -61,7 +60,7 @@ fn formats_keep_their_bytes() {
     let mut lines =
         vec![line.to_string(), token.id(), owner().code(), format!("{list}.{digest:x}")];
     lines.push(HEXLOWER.encode(&postcard::to_stdvec(&saved).unwrap()));
-    lines.extend(frames.map(|frame| HEXLOWER.encode(&encode(&Frame::Members(frame)).unwrap())));
+    lines.extend(frames.map(|frame| HEXLOWER.encode(&framed(&frame))));
     insta::assert_snapshot!(lines.join("\n"));
 }
 
@@ -86,6 +85,6 @@ fn marks_keep_their_bytes() {
     let marks = w.hosts[0].core.list().unwrap().select(|_, entry| entry.statement.is_mark());
     let bodies: Vec<String> = marks.iter().map(|signed| HEXLOWER.encode(&signed.body)).collect();
     insta::assert_snapshot!(bodies.join("\n"));
-    let rejected = encode(&Frame::Members(MemberFrame::Rejected(Rejection::Member))).unwrap();
+    let rejected = framed(&MemberFrame::Rejected(Rejection::Member));
     assert!(rejected.ends_with(&[6, 12]));
 }

@@ -59,3 +59,10 @@ fn set_admin(n: usize, admin: bool) -> Command {
 fn add(n: usize) -> Command {
     Command::Add { id: id(n), name: name(&format!("n{n}")) }
 }
+
+/// The bytes of a frame on a link, which it must fit. A golden test of kith-core pins this header.
+fn framed(frame: &super::frame::MemberFrame) -> Vec<u8> {
+    let payload = postcard::to_stdvec(frame).unwrap();
+    assert!(payload.len() <= crate::wire::PAYLOAD_BYTES_MAX, "it does not fit");
+    [&(1 + payload.len() as u32).to_be_bytes()[..], &[14], &payload].concat()
+}

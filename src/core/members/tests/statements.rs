@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::{id, key, name, owner};
+use super::{framed, id, key, name, owner};
 use crate::members::frame::MemberFrame;
 use crate::members::invitation::{MemberInvitation, Token};
 use crate::members::list::MemberList;
@@ -12,7 +12,6 @@ use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
 use crate::mesh::record::{Crypto, domain_separated};
 use crate::wire::bounded::{Blob, List};
-use crate::wire::{Frame, LENGTH_BYTES, decode, encode};
 
 const NODES: usize = 6;
 
@@ -128,7 +127,7 @@ proptest! {
         let body = [&owner().list().0[..], &bytes].concat();
         let sig = Blob::new(owner().sign(&domain_separated("members", &body)).to_vec()).unwrap();
         merged([vec![Signed { key: owner().key(), body: Blob::new(body).unwrap(), sig }]]).roster();
-        let _ = decode(&[&[14], &bytes[..]].concat());
+        let _ = postcard::from_bytes::<MemberFrame>(&bytes);
         prop_assert!(text.parse::<MemberInvitation>().is_err() && text.parse::<OwnerKey>().is_err());
     }
 }
@@ -141,8 +140,7 @@ fn the_largest_charter_fits_a_frame_and_a_larger_statement_is_not_read() {
         owner().list(),
         vec![sign(&admit(1, "a", 0, None), &key(0)), full.clone(), full],
     ) {
-        let frame = Frame::Members(frame);
-        assert_eq!(decode(&encode(&frame).unwrap()[LENGTH_BYTES..]), Ok(frame));
+        assert_eq!(postcard::take_from_bytes(&framed(&frame)[5..]), Ok((frame, &[][..])));
     }
     let oversized =
         postcard::to_stdvec(&([0_u8; 32], vec![0_u8; 63 * 1024], vec![0_u8; 64])).unwrap();

@@ -13,7 +13,6 @@ use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::view::{NodeState, NodeView, View};
 use crate::mesh::{ClockReading, Core, NodeId, Time};
 use crate::wire::bounded::Text;
-use crate::wire::{Frame, encode};
 
 pub const START_MS: u64 = 1_800_000_000_000;
 
@@ -93,7 +92,7 @@ impl World {
         for effect in effects {
             match effect {
                 Effect::Send { peer, frame } => {
-                    encode(&Frame::Members(frame.clone())).expect("it fits");
+                    super::framed(&frame);
                     let to = self.hosts.iter().position(|host| host.id == peer).unwrap();
                     if self.is_linked(n, to) && self.rng.below(100) >= self.loss {
                         self.frames.push_back((n, to, frame));

@@ -1,11 +1,14 @@
 //! Tests of the forwarder's decisions.
 
+#[path = "../../mesh/tests/samples.rs"]
+mod samples;
+
+use self::samples::{id, node, plain_card};
 use super::*;
 use crate::mesh::Ver;
 use crate::mesh::access::Roster;
 use crate::mesh::graph::NodeChange;
 use crate::mesh::record::Record;
-use crate::mesh::tests::{id, node, plain_card};
 use crate::mesh::view::NodeState;
 use crate::streams::TunnelRequest;
 use crate::wire::bounded::Text;

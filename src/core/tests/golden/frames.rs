@@ -291,3 +291,20 @@ fn address_frames_keep_their_bytes() {
         ],
     );
 }
+
+/// The payloads are pinned in `members/tests/golden.rs`.
+#[test]
+fn a_frame_of_the_member_list_is_its_length_its_kind_and_its_payload() {
+    use kith_core::members::frame::{MemberFrame, Rejection};
+    use kith_core::wire::bounded::Text;
+    use kith_core::wire::{decode, encode};
+
+    let welcome = MemberFrame::Welcome { secret: Text::first_of("hush") };
+    for frame in [MemberFrame::Done, MemberFrame::Rejected(Rejection::Member), welcome] {
+        let payload = postcard::to_stdvec(&frame).unwrap();
+        let bytes = [&[0, 0, 0, 1 + payload.len() as u8, 14], &payload[..]].concat();
+        let frame = Frame::Members(frame);
+        assert_eq!(encode(&frame).unwrap(), bytes);
+        assert_eq!(decode(&bytes[4..]), Ok(frame));
+    }
+}

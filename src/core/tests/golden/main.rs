@@ -12,6 +12,7 @@ mod folders;
 mod frames;
 mod mail;
 mod notation;
+mod protocol;
 mod queries;
 mod records;
 mod replicas;

@@ -242,7 +242,7 @@ fn a_file_that_may_not_be_read_is_left_out_and_named() {
         let done = test.output().unwrap();
         let said = String::from_utf8_lossy(&done.stdout) + String::from_utf8_lossy(&done.stderr);
         if said.contains("unshare failed") {
-            return crate::tests::skipped(
+            return crate::os::testing::skipped(
                 "a user namespace is needed to read without root's rights",
             );
         }

@@ -1,0 +1,7 @@
+//! What all cores share: text from other nodes, retry delays, and the limits of the wire format.
+#![forbid(unsafe_code)]
+
+pub mod backoff;
+pub mod seconds;
+pub mod text;
+pub mod wire;

@@ -1,0 +1,267 @@
+//! Folders that are offered instead of joined with a ticket.
+
+use kith_folders::folders::FolderKey;
+use kith_folders::folders::event::Event;
+use kith_folders::folders::frame::FolderFrame;
+use kith_folders::folders::replica::keys::public_keys;
+use kith_folders::folders::sharing::{
+    Grant, OFFERS_PER_SENDER, Offer, OfferRow, RoleChange, ShareCommand, ShareError, ShareState,
+};
+use kith_folders::mesh::access::FolderRole;
+use kith_folders::wire::bounded::{List, Text};
+
+use super::{members, play};
+use crate::world::{KEY, Operation, SECOND, Setup, World, id_of, number_of};
+
+impl World {
+    fn order(&mut self, i: usize, command: ShareCommand) -> Result<(), ShareError> {
+        self.tell(i, Event::Share { job: 1, command });
+        self.run_for(SECOND);
+        self.share_results.remove(&1).expect("an answer")
+    }
+
+    fn share(&mut self, from: usize, to: usize, grant: Grant) {
+        let command = ShareCommand::Set { folder: KEY.id(), nodes: vec![id_of(to)], grant };
+        assert_eq!(self.order(from, command), Ok(()));
+    }
+
+    fn role_change(
+        &self,
+        from: usize,
+        to: usize,
+        grant: Grant,
+    ) -> Result<Option<RoleChange>, ShareError> {
+        let core = self.machines[from].core.as_ref().expect("it runs");
+        core.plan_sharing(&KEY.id(), &id_of(to), grant).map(|plan| plan.change)
+    }
+
+    fn offers(&self, i: usize) -> Vec<OfferRow> {
+        self.machines[i].core.as_ref().expect("it runs").offers()
+    }
+
+    fn share_state(&self, from: usize, to: usize) -> Option<ShareState> {
+        self.machines[from].shares.sent.get(&(id_of(to), KEY.id())).map(|share| share.state)
+    }
+
+    fn accept(&mut self, i: usize) {
+        let [OfferRow { offer, .. }] = &self.offers(i)[..] else { panic!("not one offer") };
+        self.machines[i].reads_only = !offer.key.writes();
+        self.join(i, offer.writers.first().map(number_of));
+        self.wait();
+    }
+}
+
+#[test]
+fn an_offer_survives_restarts_and_lost_frames_and_reaches_a_recipient_that_was_offline() {
+    for relay in [None, Some(8)] {
+        play(Setup { relay, ..members(2) }, |world| {
+            let new = world.add_stranger(false);
+            world.crash(new, 0);
+            world.share(0, new, Grant::Write);
+            world.restart(0);
+            world.wait();
+            assert_eq!(world.share_state(0, new), Some(ShareState::Queued));
+            world.stormy = true;
+            world.boot(new);
+            world.wait();
+            world.stormy = false;
+            assert_eq!(world.share_state(0, new), Some(ShareState::Offered));
+            assert!(world.setup.relay.is_none() || !world.links.contains_key(&(0, new)));
+            world.crash(0, 0);
+            world.restart(new);
+            assert!(world.files(new).is_empty());
+            world.accept(new);
+            world.boot(0);
+            world.wait();
+            world.wait();
+            assert!(world.offers(new).is_empty() && world.machines[new].shares.received.is_empty());
+            world.check_all_have(&world.files(0));
+        });
+    }
+}
+
+#[test]
+fn a_declined_or_withdrawn_offer_vanishes_and_does_not_block_the_next() {
+    for relay in [None, Some(8)] {
+        play(Setup { relay, ..members(2) }, |world| {
+            let new = world.add_stranger(false);
+            world.share(0, new, Grant::Write);
+            world.wait();
+            world.crash(0, 0);
+            assert_eq!(world.order(new, ShareCommand::Decline(KEY.id())), Ok(()));
+            world.restart(new);
+            world.boot(0);
+            world.wait();
+            assert!(world.offers(new).is_empty());
+            assert_eq!(world.share_state(0, new), Some(ShareState::Declined));
+
+            world.share(0, new, Grant::Read);
+            world.wait();
+            assert_eq!(world.offers(new)[0].offer.key, KEY.reader());
+            world.crash(new, 0);
+            world.share(0, new, Grant::Nothing);
+            world.restart(0);
+            world.boot(new);
+            world.wait();
+            assert!(world.offers(new).is_empty());
+            assert_eq!(world.share_state(0, new), Some(ShareState::Withdrawn));
+        });
+    }
+}
+
+#[test]
+fn an_offer_vanishes_when_its_sender_leaves_or_loses_access() {
+    let endings: [fn(&mut World); 3] = [
+        |world| world.tell(1, Event::Close(KEY.id())),
+        |world| world.set_role(1, FolderRole::Excluded),
+        |world| world.change_list(|roster| roster.removed.extend([id_of(1)])),
+    ];
+    for end in endings {
+        play(members(2), move |world| {
+            let new = world.add_stranger(false);
+            world.share(1, new, Grant::Write);
+            world.wait();
+            assert_eq!(world.offers(new).len(), 1);
+            end(world);
+            world.run_for(SECOND);
+            assert!(world.machines[new].shares.received.is_empty());
+        });
+    }
+}
+
+#[test]
+fn offers_are_bounded_for_each_sender() {
+    play(members(2), |world| {
+        let new = world.add_stranger(false);
+        world.wait();
+        for n in 100..=255 {
+            let key = FolderKey::Write([n; 32]);
+            let offer = Offer { number: 1, key, name: Text::default(), writers: List::default() };
+            let frame = FolderFrame::Offer(Box::new(offer));
+            world.tell(new, Event::FromPeer { peer: id_of(1), frame });
+        }
+        world.share(0, new, Grant::Write);
+        world.share(1, new, Grant::Write);
+        assert_eq!(world.offers(new).len(), OFFERS_PER_SENDER + 1);
+        assert_eq!(world.share_state(1, new), Some(ShareState::Full));
+    });
+}
+
+#[test]
+fn nothing_is_offered_or_confirmed_that_is_not_saved() {
+    play(members(2), |world| {
+        let new = world.add_stranger(false);
+        for i in [0, new] {
+            world.machines[i].failing.insert(Operation::SaveShares);
+        }
+        let grant = Grant::Write;
+        let command = ShareCommand::Set { folder: KEY.id(), nodes: vec![id_of(new)], grant };
+        assert!(matches!(world.order(0, command), Err(ShareError::Disk(_))));
+        world.machines[0].failing.clear();
+        world.wait();
+        assert_eq!(world.share_state(0, new), None);
+        world.share(0, new, grant);
+        world.wait();
+        assert_eq!(world.share_state(0, new), Some(ShareState::Queued));
+        world.machines[new].failing.clear();
+        world.wait();
+        assert_eq!(world.share_state(0, new), Some(ShareState::Offered));
+    });
+}
+
+#[test]
+fn a_successor_is_offered_the_folders_of_its_predecessor_with_the_same_rights() {
+    for (role, key) in [
+        (FolderRole::Write, Some(KEY)),
+        (FolderRole::Read, Some(KEY.reader())),
+        (FolderRole::Excluded, None),
+    ] {
+        play(members(2), move |world| {
+            world.set_role(1, role);
+            world.crash(1, 0);
+            let new = world.add_stranger(false);
+            world.change_list(|roster| {
+                roster.removed.insert(id_of(1));
+                roster.successors.insert(id_of(1), id_of(new));
+            });
+            world.wait();
+            assert_eq!(world.offers(new).first().map(|row| row.offer.key), key);
+            if key.is_some() {
+                assert_eq!(world.order(new, ShareCommand::Decline(KEY.id())), Ok(()));
+                world.restart(0);
+                world.wait();
+                assert!(world.offers(new).is_empty());
+            }
+        });
+    }
+}
+
+#[test]
+fn taking_access_back_needs_the_member_list() {
+    play(members(2), |world| {
+        let required = |role| Ok(Some(RoleChange { role, required: true }));
+        let new = world.add_stranger(false);
+        let old = world.add_stranger(true);
+        world.wait();
+        assert_eq!(world.role_change(0, 0, Grant::Write), Err(ShareError::Itself));
+        assert_eq!(world.role_change(0, old, Grant::Write), Err(ShareError::OlderVersion));
+        assert_eq!(world.role_change(0, new, Grant::Nothing), Err(ShareError::NotShared));
+        assert_eq!(world.role_change(0, 1, Grant::Nothing), Err(ShareError::NeedsMemberList));
+        assert_eq!(world.role_change(0, 1, Grant::Read), Err(ShareError::NeedsMemberList));
+        world.share(0, new, Grant::Write);
+        assert_eq!(world.role_change(0, new, Grant::Nothing), Ok(None));
+
+        world.change_list(|_| {});
+        let precaution = RoleChange { role: FolderRole::Excluded, required: false };
+        assert_eq!(world.role_change(0, new, Grant::Nothing), Ok(Some(precaution)));
+        assert_eq!(world.role_change(0, 1, Grant::Nothing), required(FolderRole::Excluded));
+        assert_eq!(world.role_change(0, 1, Grant::Read), required(FolderRole::Read));
+        assert_eq!(world.role_change(0, 1, Grant::Write), Ok(None));
+        world.set_role(1, FolderRole::Excluded);
+        assert_eq!(world.role_change(0, 1, Grant::Write), required(FolderRole::Write));
+        assert_eq!(world.role_change(1, new, Grant::Read), Err(ShareError::ExcludedHere));
+    });
+}
+
+#[test]
+fn in_no_order_of_commands_does_a_device_become_a_replica_and_get_the_key() {
+    const GRANTS: [Grant; 4] = [Grant::Nothing, Grant::Encrypted, Grant::Read, Grant::Write];
+    for order in 0..256 {
+        let mut world = World::new(1, members(1));
+        world.boot(0);
+        let new = world.add_stranger(false);
+        world.wait();
+        assert_eq!(
+            world.role_change(0, new, Grant::Encrypted),
+            Err(ShareError::ReplicaNeedsMemberList)
+        );
+        world.change_list(|_| {});
+        let (mut was_replica, mut had_key) = (false, false);
+        let grants = [0, 2, 4, 6].map(|shift| GRANTS[order >> shift & 3]);
+        for grant in grants {
+            let is_plain = matches!(grant, Grant::Read | Grant::Write);
+            let refusal = match grant {
+                Grant::Encrypted if had_key => Some(ShareError::HadKey),
+                _ => (is_plain && was_replica).then_some(ShareError::Replica),
+            };
+            let plan = world.role_change(0, new, grant);
+            assert_eq!(plan.as_ref().err(), refusal.as_ref(), "{grant:?} of {grants:?}");
+            let Ok(change) = plan else { continue };
+            had_key |= is_plain;
+            was_replica |= grant == Grant::Encrypted;
+            world.change_list(|roster| {
+                let at = (KEY.id().0, id_of(new));
+                roster.folders.extend(change.map(|change| (at, change.role)));
+                if was_replica {
+                    roster.folders.insert(at, FolderRole::Excluded);
+                    roster.replicas.insert(
+                        at,
+                        (grant == Grant::Encrypted).then(|| public_keys(&KEY, [1; 32])),
+                    );
+                }
+            });
+            world.share(0, new, grant);
+            assert_eq!(world.offers(new).len(), usize::from(is_plain), "{grants:?}");
+        }
+    }
+}

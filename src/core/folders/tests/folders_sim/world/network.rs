@@ -1,0 +1,207 @@
+//! The links between machines.
+
+use std::sync::Arc;
+
+use kith_folders::folders::event::Event;
+use kith_folders::folders::frame::FolderFrame;
+use kith_folders::mesh::Ver;
+use kith_folders::mesh::record::{
+    Card, FOLDERS, HISTORY, LOW_POWER, REPLICAS, SHARING, SLOW_HEARTBEATS,
+};
+use kith_folders::mesh::view::{NodeState, NodeView, View};
+use kith_folders::pieces::frame::Reject;
+use kith_folders::wire::bounded::Text;
+
+use super::{DEVICES, FIRST_REPLICA, KEY, Message, Next, SECOND, World, id_of, replica_id};
+
+pub(super) fn pair(a: usize, b: usize) -> (usize, usize) {
+    (a.min(b), a.max(b))
+}
+
+impl World {
+    /// Links a machine with the others. In a row, it is linked only with its neighbours, and must find the rest itself.
+    /// Links through a relay come up only on request.
+    pub fn meet_others(&mut self, at: u64, i: usize) {
+        self.meet_replicas(at, i);
+        for other in self.all().filter(|_| self.setup.relay.is_none()).collect::<Vec<_>>() {
+            if !self.setup.in_a_row || i.abs_diff(other) == 1 {
+                self.at(at, Next::Link(i, other));
+            }
+        }
+    }
+
+    pub(super) fn can_meet(&self, a: usize, b: usize) -> bool {
+        self.is_reachable(a) && self.is_reachable(b) && (a == b || !self.setup.apart)
+    }
+
+    pub(super) fn is_reachable(&self, i: usize) -> bool {
+        self.machines[i].core.is_some() && !self.machines[i].offline
+    }
+
+    /// All machines soon learn that one has come or gone.
+    pub(super) fn spread_graph(&mut self) {
+        for i in self.all() {
+            let at = self.now + self.rng.below(SECOND / 8);
+            self.at(at, Next::Graph(i));
+        }
+    }
+
+    pub(super) fn show_graph(&mut self, i: usize) {
+        let nodes = self.all().map(|other| {
+            let machine = &self.machines[other];
+            let modern = !machine.legacy && !self.machines[i].legacy;
+            let mut tags = if modern {
+                format!("{FOLDERS} {HISTORY} {SHARING} {REPLICAS}")
+            } else {
+                FOLDERS.into()
+            };
+            if self.setup.low_power {
+                tags += &format!(" {SLOW_HEARTBEATS} {LOW_POWER}");
+            }
+            let ver = Ver { epoch: machine.boot, ..Ver::default() };
+            let card = Arc::new(Card {
+                ver,
+                key: DEVICES[other].1.public(),
+                tags: Text::first_of(&tags),
+                ..Card::default()
+            });
+            let alive = self.can_meet(i, other);
+            let state = if alive { NodeState::Alive } else { NodeState::Failed };
+            NodeView { id: id_of(other), state, since_ms: 0, card }
+        });
+        let replicas = self.replicas.iter().enumerate().map(|(r, replica)| {
+            let tags = Text::first_of(&format!("{FOLDERS} {HISTORY} {SHARING} {REPLICAS}"));
+            let card = Arc::new(Card {
+                key: DEVICES[FIRST_REPLICA + r].1.public(),
+                tags,
+                ..Card::default()
+            });
+            let alive = self.is_reachable(i) && !replica.is_down;
+            let state = if alive { NodeState::Alive } else { NodeState::Failed };
+            NodeView { id: replica_id(r), state, since_ms: 0, card }
+        });
+        let graph =
+            View { me: id_of(i), nodes: nodes.chain(replicas).collect(), ..View::nothing() };
+        self.tell(i, Event::Graph(Arc::new(graph)));
+    }
+
+    pub fn link(&mut self, a: usize, b: usize, up: bool) {
+        let running = self.can_meet(a, b);
+        if a == b || up == self.links.contains_key(&pair(a, b)) || up && !running {
+            return;
+        }
+        if up {
+            self.steps += 1;
+            self.links.insert(pair(a, b), (self.steps, self.now));
+        } else {
+            self.links.remove(&pair(a, b));
+            self.relay.closing.retain(|(from, to)| pair(*from, *to) != pair(a, b));
+        }
+        let history = !self.machines[a].legacy && !self.machines[b].legacy;
+        for (i, other) in [(a, b), (b, a)] {
+            let peer = id_of(other);
+            self.machines[i].open.retain(|(from, _)| *from != other);
+            let relayed = self.setup.relay.is_some();
+            // A legacy machine greets every peer. `send_frame` adds the folder id.
+            let sharing = history || self.machines[i].legacy;
+            let linked = Event::LinkUp {
+                peer,
+                speaks: true,
+                history,
+                sharing,
+                deltas: history,
+                removals: history,
+                replicas: false,
+                relayed,
+            };
+            self.tell(i, if up { linked } else { Event::LinkDown { peer } });
+        }
+    }
+
+    /// Sends a frame. A full lane may drop any frame except `Nope`, which ends a request.
+    pub(super) fn send_frame(&mut self, from: usize, to: usize, frame: FolderFrame) {
+        let frame = match frame {
+            FolderFrame::BlindJoin { proof, writer } if self.machines[from].legacy => {
+                FolderFrame::Join { folder: KEY.id(), proof, known: false, writer }
+            }
+            frame => frame,
+        };
+        let new = matches!(
+            frame,
+            FolderFrame::Synced { .. }
+                | FolderFrame::Accepted { .. }
+                | FolderFrame::Dismissed { .. }
+                | FolderFrame::Release
+                | FolderFrame::BlindJoin { .. }
+                | FolderFrame::Offer(_)
+                | FolderFrame::EndOffer { .. }
+                | FolderFrame::OfferReply { .. }
+        );
+        assert!(!new || !self.machines[to].legacy, "member {to} does not know {frame:?}");
+        if matches!(frame, FolderFrame::Nope { .. }) || !self.mishap(50) {
+            self.send(from, to, Message::Frame(frame));
+        }
+    }
+
+    pub(super) fn send_request(
+        &mut self,
+        from: usize,
+        to: usize,
+        request: u64,
+        frame: FolderFrame,
+    ) {
+        let is_old = matches!(frame, FolderFrame::Ask { part, .. } if part == part.plain());
+        assert!(is_old || !self.machines[to].legacy, "member {to} does not know {frame:?}");
+        self.machines[from].open.insert((to, request));
+        if self.mishap(50) {
+            self.send(to, from, Message::Frame(FolderFrame::Nope { request, why: Reject::Busy }));
+        } else if !self.machines[to].stalled {
+            self.send(from, to, Message::Frame(frame));
+        }
+    }
+
+    /// Everything on a link stays in order.
+    pub(super) fn send(&mut self, from: usize, to: usize, message: Message) {
+        if self.relay.closing.contains(&(from, to)) {
+            return;
+        }
+        let delay = 100 + self.rng.below(30_000);
+        let Some((epoch, last)) = self.links.get_mut(&pair(from, to)) else { return };
+        *last = (*last).max(self.now + delay) + 1;
+        let (epoch, at) = (*epoch, *last);
+        self.at(at, Next::Message { from, to, epoch, message });
+    }
+
+    pub(super) fn arrive(&mut self, from: usize, to: usize, epoch: u64, message: Message) {
+        if self.links.get(&pair(from, to)).is_none_or(|(current, _)| *current != epoch) {
+            return;
+        }
+        let peer = id_of(from);
+        match message {
+            Message::Bye => self.link(from, to, false),
+            _ if self.relay.closing.contains(&(to, from)) => {}
+            Message::Frame(FolderFrame::Release)
+                if self.relay.streams.contains(&pair(from, to)) =>
+            {
+                self.tell(to, Event::ReleasedInUse { peer });
+            }
+            Message::Frame(frame) => {
+                if let Some(recorded) = &mut self.machines[to].recorded {
+                    recorded.push(frame.clone());
+                }
+                if let FolderFrame::Nope { request, .. } = frame {
+                    self.machines[to].open.remove(&(from, request));
+                }
+                if matches!(frame, FolderFrame::Status { .. }) {
+                    self.machines[to].heard_at.insert(from, self.now);
+                }
+                self.tell(to, Event::FromPeer { peer, frame });
+            }
+            Message::Whole(request) => {
+                if self.machines[to].open.remove(&(from, request)) {
+                    self.tell(to, Event::Received { peer, request });
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,197 @@
+//! Links machines with replicas, and runs their jobs as the daemon does.
+
+use std::sync::Arc;
+
+use kith_folders::folders::event::{Effect, Event};
+use kith_folders::folders::frame::FolderFrame;
+use kith_folders::folders::replica::host::HostState;
+use kith_folders::folders::replica::job::{self, ReplicaJob};
+use kith_folders::folders::replica::keys::public_keys;
+use kith_folders::folders::replica::protocol::Denial;
+use kith_folders::mesh::NodeId;
+use kith_folders::mesh::access::{Access, FolderRole, Roster};
+
+use super::{BEGIN_MS, DEVICES, KEY, Next, Operation, SECOND, Task, World, id_of, replica_id};
+use crate::replica::{CODE, Replica};
+use crate::store::Store;
+
+impl World {
+    /// Starts a replica, and puts it on the member list of all machines.
+    pub fn add_replica(&mut self) {
+        let id = replica_id(self.replicas.len());
+        let state = HostState::default();
+        self.replicas.push(Replica::new(HostState {
+            keep_s: self.setup.keep_s.unwrap_or(state.keep_s),
+            ..state
+        }));
+        self.change_list(|roster| {
+            roster.folders.insert((KEY.id().0, id), FolderRole::Excluded);
+            roster.replicas.insert((KEY.id().0, id), Some(public_keys(&KEY, CODE.key().public())));
+        });
+        self.spread_graph();
+    }
+
+    /// Changes the member list on all machines. Creates it if there is none.
+    pub fn change_list(&mut self, change: impl FnOnce(&mut Roster)) {
+        let mut roster = self.machines[0].access.roster.as_deref().cloned().unwrap_or_default();
+        change(&mut roster);
+        let devices = self.all().map(id_of).chain((0..self.replicas.len()).map(replica_id));
+        let members = devices.filter(|id| !roster.removed.contains(id));
+        roster.members = members.map(|id| (id, id.short())).collect();
+        let roster = Some(Arc::new(roster));
+        for i in self.all() {
+            self.set_access(i, Access { roster: roster.clone(), ..Access::default() });
+        }
+    }
+
+    pub fn set_access(&mut self, i: usize, access: Access) {
+        self.machines[i].access = Arc::new(access);
+        self.tell(i, Event::Access(self.machines[i].access.clone()));
+    }
+
+    /// What a clock that is right shows.
+    pub fn true_ms(&self) -> u64 {
+        BEGIN_MS + self.now / 1_000
+    }
+
+    pub fn replica_number(&self, id: &NodeId) -> Option<usize> {
+        (0..self.replicas.len()).find(|r| replica_id(*r) == *id)
+    }
+
+    pub fn link_replica(&mut self, i: usize, r: usize, up: bool) {
+        let running = self.is_reachable(i) && !self.replicas[r].is_down;
+        let replica = &mut self.replicas[r];
+        if up == replica.links.contains_key(&i) || up && !running {
+            return;
+        }
+        let peer = replica_id(r);
+        if !up {
+            replica.links.remove(&i);
+            replica.users.remove(&i);
+            return self.tell(i, Event::LinkDown { peer });
+        }
+        self.steps += 1;
+        replica.links.insert(i, self.steps);
+        let relayed = self.setup.relay.is_some();
+        self.tell(
+            i,
+            Event::LinkUp {
+                peer,
+                speaks: true,
+                history: true,
+                sharing: true,
+                deltas: true,
+                removals: true,
+                replicas: true,
+                relayed,
+            },
+        );
+    }
+
+    pub(super) fn unlink_replicas(&mut self, i: usize) {
+        (0..self.replicas.len()).for_each(|r| self.link_replica(i, r, false));
+    }
+
+    /// A replica loses power, or starts again.
+    pub fn set_replica_down(&mut self, r: usize, is_down: bool) {
+        self.all().for_each(|i| self.link_replica(i, r, false));
+        let replica = &mut self.replicas[r];
+        replica.is_down = is_down;
+        replica.disk.crash(|unsynced| self.rng.index(2) * self.rng.index(unsynced + 1));
+        replica.reopen();
+        self.spread_graph();
+        self.all().for_each(|i| self.meet_replicas(self.now + SECOND, i));
+    }
+
+    pub(super) fn meet_replicas(&mut self, at: u64, i: usize) {
+        if self.setup.relay.is_none() {
+            (0..self.replicas.len()).for_each(|r| self.at(at, Next::ReplicaLink(i, r, true)));
+        }
+    }
+
+    /// Performs an effect if it concerns a replica, and returns it otherwise.
+    pub(super) fn perform_for_replica(&mut self, i: usize, effect: Effect) -> Option<Effect> {
+        match effect {
+            Effect::ReplicaJob(job) => {
+                let r = self.replica_number(&job.replica).expect("a replica");
+                let epoch = *self.replicas[r].links.get(&i).expect("a job needs a link");
+                self.machines[i].replica_jobs.insert(job.number);
+                let mut at = self.now;
+                if matches!(job.task, job::Task::Append(_)) {
+                    self.enqueue(i, Task::Sync);
+                    at = self.machines[i].busy_until;
+                }
+                at += self.replica_delay();
+                self.task(at, i, Task::Converse(r, epoch, job));
+            }
+            Effect::CancelReplicaJob(number) => _ = self.machines[i].replica_jobs.remove(&number),
+            Effect::NeedLink { peer }
+            | Effect::CloseLink { peer }
+            | Effect::Send { peer, frame: FolderFrame::Release } => {
+                let Some(r) = self.replica_number(&peer) else { return Some(effect) };
+                let at = self.now + SECOND / 10 + self.rng.below(SECOND / 5);
+                self.at(at, Next::ReplicaLink(i, r, matches!(effect, Effect::NeedLink { .. })));
+            }
+            effect => return Some(effect),
+        }
+        None
+    }
+
+    fn replica_delay(&mut self) -> u64 {
+        let most = if self.mishap(10) { 2 * SECOND } else { 30_000 };
+        100 + self.rng.below(most)
+    }
+
+    pub(super) fn converse(&mut self, i: usize, r: usize, epoch: u64, job: &ReplicaJob) {
+        // A cancellation may come too late.
+        let is_cancelled = !self.machines[i].replica_jobs.contains(&job.number);
+        if is_cancelled && self.rng.below(2) == 0 {
+            return;
+        }
+        let messages = match self.replicas[r].links.get(&i) {
+            link if link != Some(&epoch) => 0,
+            _ if self.stormy && self.rng.below(20) == 0 => self.rng.index(7),
+            _ => usize::MAX,
+        };
+        let right = job.greeting(&id_of(i)).right(&self.machines[0].access, &job.replica, id_of(i));
+        let right = if self.mishap(50) { Err(Denial::Busy) } else { right.map(|(_, right)| right) };
+        let seed = std::array::from_fn(|_| self.rng.below(256) as u8);
+        let unreadable = self.fails(i, Operation::Read).then(Store::default);
+        let unix_ms = self.true_ms().saturating_add_signed(self.replicas[r].skew_ms);
+        let replica = &mut self.replicas[r];
+        let before = replica.summary();
+        replica.users.extend((right.is_ok() && messages > 0).then_some(i));
+        replica.host.state.age_s = (self.now / SECOND) as u32;
+        replica.tidy(unix_ms);
+        let copy = replica.copy_on(i);
+        let mut session = replica.session(right, unix_ms);
+        session.messages_left = messages;
+        let files = unreadable.as_ref().unwrap_or(&self.machines[i].store);
+        let result = job.run(&mut session, files, Some(&copy), &DEVICES[i].1, seed);
+        replica.tidy(unix_ms);
+        let after = replica.summary();
+        if (before.head, before.damaged_ms) != (after.head, after.damaged_ms) {
+            self.announce_replica(r);
+        }
+        let ended = Event::ReplicaJobEnded {
+            folder: KEY.id(),
+            replica: job.replica,
+            number: job.number,
+            result,
+        };
+        let at = self.now + self.replica_delay();
+        self.machines[i].replica_jobs.remove(&job.number);
+        self.task(at, i, Task::Tell(ended));
+    }
+
+    /// A replica tells its users that it has changed. A full lane drops the frame.
+    pub fn announce_replica(&mut self, r: usize) {
+        for i in self.replicas[r].users.clone() {
+            let frame = FolderFrame::ReplicaChanged { folder: KEY.id() };
+            let at = self.now + self.replica_delay();
+            if !self.mishap(50) {
+                self.task(at, i, Task::Tell(Event::FromPeer { peer: replica_id(r), frame }));
+            }
+        }
+    }
+}

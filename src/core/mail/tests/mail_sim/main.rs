@@ -1,0 +1,25 @@
+//! Couriers in virtual time. The seeded network loses and delays packets and breaks links, nodes crash, and
+//! clocks are wrong. The laws that hold at each step are in `world/laws.rs`, which the courier's own tests use as well.
+//!
+//! `KITH_SIM_SEEDS` sets the number of seeds for each test (default 200), `KITH_SIM_SEED` replays one,
+//! `KITH_SIM_TRACE=1` prints every event.
+
+mod household;
+mod storm;
+#[path = "../../courier/tests/world/mod.rs"]
+#[allow(dead_code, reason = "the courier's own tests use the rest")]
+mod world;
+
+/// The files of `world` know the crate by this name.
+pub mod kith {
+    pub use ::kith_mail::{mail, mesh, wire};
+}
+
+/// The seeds of one test. With a `share` of 2, a long test runs only half of them.
+pub fn seeds(share: u64) -> Vec<u64> {
+    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
+    if let Some(seed) = number("KITH_SIM_SEED") {
+        return vec![seed];
+    }
+    (1..=(number("KITH_SIM_SEEDS").unwrap_or(200) / share).max(1)).collect()
+}
