@@ -1,5 +1,4 @@
-//! The actors of the mesh: PeerRegistry, Heartbeat, Topology and Members. A daemon adds the Supervisor and the services;
-//! `examples/lab` runs hundreds of meshes without services in one process.
+//! The actors of the mesh: PeerRegistry, Heartbeat, Topology and Members. A daemon adds the Supervisor and the services.
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
