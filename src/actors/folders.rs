@@ -361,7 +361,7 @@ impl Driver for FoldersDriver {
                 actor.prepare(NewContent { folder, path, content }, ctx);
             }
             Effect::Store { folder, peer, request, bytes, parts } => {
-                match actor.blocks.arrived.remove(&(peer, request)) {
+                match actor.blocks.arrived.remove(&(peer.device(), request)) {
                     Some(buffer) => actor.store(Answer { folder, peer, parts, buffer }, ctx),
                     None => actor.later(Event::Freed { folder, bytes }, ctx),
                 }

@@ -449,7 +449,7 @@ pub fn file_version() -> FileVersion {
         replaced_ms: Some(1_800_000_000_000),
         deleted: false,
         here: true,
-        holders: vec![id(2)],
+        holders: vec![crate::folders::Holder::Member(id(2))],
     }
 }
 

@@ -53,7 +53,7 @@ impl Folders {
         };
         let (workers, request) = match job.task {
             Task::Fetch { request, .. } => {
-                (self.ports.replica_fetches.lane((folder, replica.0)), Some(request))
+                (self.ports.replica_fetches.lane((folder, replica.0)), Some((replica, request)))
             }
             _ => (self.ports.replica_jobs.lane(number), None),
         };

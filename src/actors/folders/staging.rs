@@ -8,12 +8,12 @@ use actix::{ActorFutureExt, AsyncContext, Context, fut};
 use super::Folders;
 use crate::actors::worker::Workers;
 use crate::folders::FolderId;
+use crate::folders::Holder;
 use crate::folders::SMALL_BYTES;
 use crate::folders::entry::Content;
 use crate::folders::event::{Event, FilePart};
 use crate::folders::index::FolderPath;
 use crate::folders::layout::Part;
-use crate::mesh::NodeId;
 use crate::net::buffers::Buffer;
 use crate::pieces::sha256::Method;
 use crate::store::folders::{FolderStore, Stored, UncheckedPart};
@@ -32,7 +32,7 @@ pub(super) struct NewContent {
 pub(super) struct Answer {
     pub folder: FolderId,
     /// The peer that sent it.
-    pub peer: NodeId,
+    pub peer: Holder,
     /// The wanted parts, each with its offset in the buffer.
     pub parts: Vec<(u32, FilePart)>,
     pub buffer: Buffer,

@@ -353,7 +353,7 @@ fn members(ids: &[NodeId], view: &View) -> Vec<FolderMember> {
 
 fn path_version(version: FileVersion, view: &View) -> PathVersion {
     PathVersion {
-        holders: members(&version.holders, view),
+        holders: version.holders.iter().map(|holder| labelled(holder.device(), view)).collect(),
         path: version.path,
         number: version.number,
         kind: match version.kind {

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::entry::{Content, Kind};
 use super::frame::FolderFrame;
 use super::history::{Cursor, Fate, Page};
+use super::holder::Holder;
 use super::index::{FolderPath, Index, Row, Stamp};
 use super::key::{FolderId, FolderKey};
 use super::layout::Part;
@@ -374,7 +375,7 @@ pub enum Event {
         /// The part.
         part: Part,
         /// The peer that sent the part.
-        peer: NodeId,
+        peer: Holder,
         /// Whether the hash of the part is correct and the part is written.
         good: bool,
     },
@@ -603,7 +604,7 @@ pub enum Effect {
         /// The folder of all parts.
         folder: FolderId,
         /// The peer that sent the parts.
-        peer: NodeId,
+        peer: Holder,
         /// The request that the parts answer.
         request: u64,
         /// Bytes of the answer.

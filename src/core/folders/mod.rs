@@ -20,6 +20,7 @@ pub mod filter;
 mod folder;
 pub mod frame;
 pub mod history;
+mod holder;
 pub mod index;
 mod key;
 pub mod layout;
@@ -57,13 +58,14 @@ pub use self::folder::{CONFLICT_COPIES_MAX, PATHS_MAX, SMALL_BYTES, TOMBSTONES_M
 use self::folder::{Folder, Miss, Turn};
 use self::frame::{Absence, FolderFrame};
 use self::history::Page;
+pub use self::holder::Holder;
 use self::index::Index;
 pub use self::key::{FolderId, FolderKey};
 use self::link_budget::LinkBudget;
 use self::peer::{Peer, Peers};
 use self::replica::inheritance::{Inheritance, InheritedReplica};
 pub use self::requests::FOLDER_REQUEST;
-use self::requests::{Request, Requests};
+use self::requests::Requests;
 use self::restore::Refusal;
 use self::sharing::{Sharing, Surroundings};
 pub use self::status::FolderRow;
@@ -165,7 +167,8 @@ impl Folders {
     /// Members that are online and may change a folder.
     pub fn writers(&self, folder: &FolderId) -> Vec<NodeId> {
         let folder = self.folders.get(folder).into_iter();
-        let writers = folder.flat_map(|folder| folder.online().filter(|id| folder.may_write(id)));
+        let writers =
+            folder.flat_map(|folder| folder.online().filter(|id| folder.view().may_write(id)));
         writers.collect()
     }
 
@@ -265,7 +268,7 @@ impl Folders {
                     self.peers
                         .insert(peer, Peer::new(history, sharing, deltas, removals, replicas));
                     if deltas {
-                        self.requests.allow_bundles(peer, true);
+                        self.requests.allow_bundles(Holder::Member(peer), true);
                     }
                     self.sharing.linked(peer);
                     self.on_all(out, |folder, turn| folder.linked(peer, turn));
@@ -286,12 +289,7 @@ impl Folders {
             Event::ReleasedInUse { peer } => self.links.released(peer, true, self.now, out),
             Event::LinkDown { peer } => self.link_down(&peer, out),
             Event::FromPeer { peer, frame } => self.handle_frame(peer, frame, out),
-            Event::Received { peer, request } => {
-                if let Some((folder, open)) = self.requests.received(&peer, request, self.now) {
-                    let Request { bytes, parts, .. } = open;
-                    out.push(Effect::Store { folder, peer, request, bytes, parts });
-                }
-            }
+            Event::Received { peer, request } => self.received(Holder::Member(peer), request, out),
             Event::Sent { peer, request, bytes } => self.uploads.sent(&peer, request, bytes),
             Event::ReadFailed { peer, request, why } => {
                 let why = if why == Reject::Absent { Reject::Changed } else { why };
@@ -440,8 +438,9 @@ impl Folders {
     fn link_down(&mut self, peer: &NodeId, out: &mut Vec<Effect>) {
         self.peers.remove(peer);
         self.uploads.forget(peer);
-        for request in self.requests.take_all(peer) {
-            self.missed(&request, peer, Miss::Lacks);
+        let holder = Holder::Member(*peer);
+        for request in self.requests.take_all(&holder) {
+            self.missed(&request, &holder, Miss::Lacks);
         }
         self.on_all(out, |folder, turn| folder.unlinked(peer, turn));
         self.direct.remove(peer);
@@ -515,7 +514,7 @@ impl Folders {
             FolderFrame::Members { folder, members }
                 if self
                     .shared_with(&peer, &folder)
-                    .is_some_and(|folder| folder.may_write(&peer)) =>
+                    .is_some_and(|folder| folder.view().may_write(&peer)) =>
             {
                 self.tell(folder, out, |folder, turn| {
                     members
@@ -534,10 +533,12 @@ impl Folders {
             FolderFrame::AskMany { request, folder, parts } => {
                 self.asked(peer, request, folder, &parts, false, out)
             }
-            FolderFrame::Nope { request, why } => self.refused(peer, request, why, out),
+            FolderFrame::Nope { request, why } => {
+                self.refused(Holder::Member(peer), request, why, out)
+            }
             FolderFrame::AskHistory { folder, query, path, cursor } => {
                 let Some(writes) =
-                    self.shared_with(&peer, &folder).map(|folder| folder.may_write(&peer))
+                    self.shared_with(&peer, &folder).map(|folder| folder.view().may_write(&peer))
                 else {
                     return;
                 };
@@ -610,7 +611,7 @@ impl Folders {
                     folder,
                     query: reader.query,
                     now_ms,
-                    page: page.ok().filter(|_| shared.may_write(&peer)),
+                    page: page.ok().filter(|_| shared.view().may_write(&peer)),
                 },
             });
         }
@@ -623,7 +624,7 @@ impl Folders {
         self.sending = self.folders.values().filter(|folder| folder.is_sending()).count();
         self.on_all(out, Folder::settle);
         self.requests.flush(self.now, out);
-        self.divert_to_replicas(out);
+        self.ask_replicas(out);
         self.uploads.read(self.now, out);
         self.farewells.send(&self.peers, &self.access, self.now, out);
         self.on_sharing(|sharing, around, rng| sharing.settle(around, rng, out));
@@ -636,7 +637,7 @@ impl Folders {
         for peer in self.links.peers() {
             let need = self.folders.values_mut().filter_map(|folder| folder.need(&peer, now)).max();
             self.links.set_need(&peer, need.max(self.sharing.need(&peer, now)), now);
-            if self.requests.is_delivering(&peer) {
+            if self.requests.is_delivering(&Holder::Member(peer)) {
                 self.links.progress(&peer, now);
             }
         }

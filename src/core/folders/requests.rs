@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::event::{Effect, FilePart};
-use super::frame::{FolderFrame, PARTS_MAX};
+use super::frame::{FolderFrame, NamedPart, PARTS_MAX};
+use super::holder::Holder;
 use super::key::FolderId;
 use crate::backoff;
 use crate::mesh::{NodeId, Time};
@@ -104,9 +105,26 @@ impl Request {
             let path = Text::first_of(path);
             return Some(FolderFrame::Ask { request, folder, path, content, part });
         }
-        let named = |(_, one): &(u32, FilePart)| (Text::first_of(&one.path), one.content, one.part);
-        let parts = List::first_of(self.parts.iter().map(named));
-        Some(FolderFrame::AskMany { request, folder, parts })
+        Some(FolderFrame::AskMany { request, folder, parts: List::first_of(self.named()) })
+    }
+
+    fn named(&self) -> impl Iterator<Item = NamedPart> {
+        self.parts.iter().map(|(_, one)| (Text::first_of(&one.path), one.content, one.part))
+    }
+}
+
+/// What a folder must do about a request to one of its replicas.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum ReplicaCall {
+    Fetch { replica: NodeId, request: u64, folder: FolderId, parts: Vec<NamedPart> },
+    Cancel { replica: NodeId, request: u64 },
+}
+
+/// Gives up a request.
+fn cancel(holder: Holder, request: u64, calls: &mut Vec<ReplicaCall>, out: &mut Vec<Effect>) {
+    match holder {
+        Holder::Member(peer) => out.push(Effect::Drop { peer, request }),
+        Holder::Replica(replica) => calls.push(ReplicaCall::Cancel { replica, request }),
     }
 }
 
@@ -176,7 +194,9 @@ pub(super) struct Requests {
     received: BTreeMap<FolderId, u64>,
     /// The folder of the last requested part.
     last_folder: Option<FolderId>,
-    peers: BTreeMap<NodeId, Peer>,
+    peers: BTreeMap<Holder, Peer>,
+    /// Emptied after each event.
+    replica_calls: Vec<ReplicaCall>,
 }
 
 impl Requests {
@@ -189,6 +209,7 @@ impl Requests {
             received: BTreeMap::new(),
             last_folder: None,
             peers: BTreeMap::new(),
+            replica_calls: Vec::new(),
         }
     }
 
@@ -198,7 +219,7 @@ impl Requests {
     }
 
     /// A peer understands bundles, and perhaps deltas.
-    pub fn allow_bundles(&mut self, peer: NodeId, deltas: bool) {
+    pub fn allow_bundles(&mut self, peer: Holder, deltas: bool) {
         let peer = self.peers.entry(peer).or_default();
         peer.bundle_bytes = Some(BUNDLE_BYTES_MIN);
         peer.deltas = deltas;
@@ -211,7 +232,7 @@ impl Requests {
 
     /// The holder with the fewest open requests, among those with the fewest timeouts. None if none of those can take
     /// another request.
-    pub fn least_busy(&self, holders: &[NodeId], now: Time, manner: Manner) -> Option<NodeId> {
+    pub fn least_busy(&self, holders: &[Holder], now: Time, manner: Manner) -> Option<Holder> {
         let idle = Peer::default();
         let peers = holders.iter().map(|id| (*id, self.peers.get(id).unwrap_or(&idle)));
         let fewest = peers.clone().map(|(_, peer)| peer.timeouts).min()?;
@@ -221,12 +242,12 @@ impl Requests {
     }
 
     /// Whether the last requests to each of these peers have timed out.
-    pub fn are_silent(&self, peers: &[NodeId]) -> bool {
+    pub fn are_silent(&self, peers: &[Holder]) -> bool {
         peers.iter().all(|id| self.peers.get(id).is_some_and(|peer| peer.timeouts > 0))
     }
 
     /// Whether a peer has open requests and has not timed out.
-    pub fn is_delivering(&self, peer: &NodeId) -> bool {
+    pub fn is_delivering(&self, peer: &Holder) -> bool {
         self.peers.get(peer).is_some_and(|peer| !peer.open.is_empty() && peer.timeouts == 0)
     }
 
@@ -252,7 +273,7 @@ impl Requests {
     pub fn add(
         &mut self,
         now: Time,
-        id: NodeId,
+        id: Holder,
         mut part: FilePart,
         manner: Manner,
         out: &mut Vec<Effect>,
@@ -294,11 +315,20 @@ impl Requests {
         }
     }
 
-    fn send(&mut self, now: Time, id: NodeId, open: Request, single: bool, out: &mut Vec<Effect>) {
+    fn send(&mut self, now: Time, id: Holder, open: Request, single: bool, out: &mut Vec<Effect>) {
         self.next += 1;
         let request = self.next | FOLDER_REQUEST;
-        let Some(frame) = open.frame(request, single) else { return };
-        out.push(Effect::Ask { peer: id, request, frame, bytes: open.bytes });
+        match id {
+            Holder::Member(peer) => {
+                let Some(frame) = open.frame(request, single) else { return };
+                out.push(Effect::Ask { peer, request, frame, bytes: open.bytes });
+            }
+            Holder::Replica(replica) => {
+                let Some(&(_, FilePart { folder, .. })) = open.parts.first() else { return };
+                let parts = open.named().collect();
+                self.replica_calls.push(ReplicaCall::Fetch { replica, request, folder, parts });
+            }
+        }
         let peer = self.peers.entry(id).or_default();
         if peer.open.is_empty() {
             peer.restart_deadline(now, open.bytes);
@@ -306,8 +336,12 @@ impl Requests {
         peer.open.insert(request, open);
     }
 
+    pub fn take_replica_calls(&mut self) -> Vec<ReplicaCall> {
+        std::mem::take(&mut self.replica_calls)
+    }
+
     /// Removes a request that has ended.
-    pub fn take(&mut self, peer: &NodeId, number: u64) -> Option<Request> {
+    pub fn take(&mut self, peer: &Holder, number: u64) -> Option<Request> {
         let request = self.peers.get_mut(peer)?.open.remove(&number)?;
         self.open -= u64::from(request.bytes);
         Some(request)
@@ -316,7 +350,7 @@ impl Requests {
     /// Removes a request whose answer has arrived. The answer counts until [`Requests::freed`].
     pub fn received(
         &mut self,
-        peer: &NodeId,
+        peer: &Holder,
         number: u64,
         now: Time,
     ) -> Option<(FolderId, Request)> {
@@ -335,13 +369,13 @@ impl Requests {
     }
 
     /// Removes the requests to peers that have answered nothing before their deadline. Returns their parts.
-    pub fn take_overdue(&mut self, now: Time, out: &mut Vec<Effect>) -> Vec<(NodeId, FilePart)> {
+    pub fn take_overdue(&mut self, now: Time, out: &mut Vec<Effect>) -> Vec<(Holder, FilePart)> {
         let mut overdue = Vec::new();
         for (id, peer) in &mut self.peers {
             if !peer.open.is_empty() && peer.deadline <= now {
                 peer.timeouts = peer.timeouts.saturating_add(1);
                 peer.bundle_bytes = peer.bundle_bytes.and(Some(BUNDLE_BYTES_MIN));
-                out.extend(peer.open.keys().map(|n| Effect::Drop { peer: *id, request: *n }));
+                peer.open.keys().for_each(|n| cancel(*id, *n, &mut self.replica_calls, out));
                 let unsent = peer.filling.take().map(|(bundle, _)| bundle);
                 for request in std::mem::take(&mut peer.open).into_values().chain(unsent) {
                     self.open -= u64::from(request.bytes);
@@ -366,14 +400,14 @@ impl Requests {
     }
 
     /// Pauses requests to a busy peer.
-    pub fn pause(&mut self, peer: &NodeId, now: Time) {
+    pub fn pause(&mut self, peer: &Holder, now: Time) {
         if let Some(peer) = self.peers.get_mut(peer) {
             peer.paused_until = now + PAUSE;
         }
     }
 
     /// Removes all requests to a peer, because its link has ended. Returns their parts.
-    pub fn take_all(&mut self, peer: &NodeId) -> Vec<FilePart> {
+    pub fn take_all(&mut self, peer: &Holder) -> Vec<FilePart> {
         let peer = self.peers.remove(peer).unwrap_or_default();
         self.open -= peer.requests().map(|request| u64::from(request.bytes)).sum::<u64>();
         let unsent = peer.filling.map(|(bundle, _)| bundle);
@@ -383,7 +417,7 @@ impl Requests {
     /// Ends the requests to a peer about one folder. Returns their parts.
     pub fn take_folder(
         &mut self,
-        id: NodeId,
+        id: Holder,
         folder: FolderId,
         out: &mut Vec<Effect>,
     ) -> Vec<FilePart> {
@@ -395,7 +429,7 @@ impl Requests {
         );
         for (number, request) in std::mem::take(&mut peer.open) {
             if is_about(&request) {
-                out.push(Effect::Drop { peer: id, request: number });
+                cancel(id, number, &mut self.replica_calls, out);
                 ended.push(request);
             } else {
                 peer.open.insert(number, request);
@@ -413,7 +447,7 @@ impl Requests {
                 request.parts.retain(|(_, part)| is_wanted(part));
                 if request.parts.is_empty() {
                     self.open -= u64::from(request.bytes);
-                    out.push(Effect::Drop { peer: *id, request: *number });
+                    cancel(*id, *number, &mut self.replica_calls, out);
                 }
                 !request.parts.is_empty()
             });

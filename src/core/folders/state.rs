@@ -12,8 +12,6 @@ use crate::mesh::NodeId;
 use crate::mesh::record::LABEL_BYTES_MAX;
 use crate::wire::bounded::Text;
 
-/// Maximum number of remembered mass changes.
-const MASS_CHANGES_MAX: usize = 1_024;
 /// Maximum number of remembered dismissals.
 pub const DISMISSALS_MAX: usize = 32;
 /// A dismissal is passed on while it is at most this far from this node's clock, milliseconds.
@@ -68,8 +66,8 @@ pub struct Dismissal {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alerts {
     /// The time of the last file of each mass change by its author's clock, by its `before_ms` and `by`.
-    authored_ms: BTreeMap<(u64, String), u64>,
-    dismissals: BTreeSet<Dismissal>,
+    pub(super) authored_ms: BTreeMap<(u64, String), u64>,
+    pub(super) dismissals: BTreeSet<Dismissal>,
 }
 
 impl Alerts {
@@ -139,39 +137,5 @@ impl FolderState {
         let mass = self.mass_changes.iter().map(|change| (change.before_ms, change.until_ms));
         let reported = self.removals.values().filter(|record| record.reported);
         mass.chain(reported.map(|record| (record.at_ms, u64::MAX))).collect()
-    }
-
-    /// Adds or updates a mass change. A dismissed alert returns only if it `has_grown`. Returns whether an alert begins.
-    pub(super) fn record(&mut self, change: MassChange, authored_ms: u64, has_grown: bool) -> bool {
-        self.alerts.authored_ms.insert((change.before_ms, change.by.clone()), authored_ms);
-        let same =
-            |known: &&mut MassChange| known.before_ms == change.before_ms && known.by == change.by;
-        if let Some(known) = self.mass_changes.iter_mut().rev().find(same) {
-            let was_dismissed = known.dismissed;
-            let dismissed = change.dismissed || was_dismissed && !has_grown;
-            *known = MassChange { dismissed, ..change };
-            return was_dismissed && !dismissed;
-        }
-        if self.mass_changes.len() >= MASS_CHANGES_MAX {
-            let oldest = self.mass_changes.remove(0);
-            self.alerts.authored_ms.remove(&(oldest.before_ms, oldest.by));
-        }
-        let begins = !change.dismissed;
-        self.mass_changes.push(change);
-        begins
-    }
-
-    /// Adds dismissals, and ends the alerts that they cover. Returns whether any is new.
-    pub(super) fn dismiss(&mut self, dismissals: &[Dismissal], unix_ms: u64) -> bool {
-        let before = self.alerts.dismissals.clone();
-        self.alerts.dismissals.extend(dismissals.iter().cloned());
-        let recent = Vec::from_iter(self.alerts.recent(unix_ms).cloned());
-        self.alerts.dismissals = recent.into_iter().rev().take(DISMISSALS_MAX).collect();
-        for change in &mut self.mass_changes {
-            let authored_ms = self.alerts.authored_ms(change);
-            change.dismissed |=
-                authored_ms.is_some_and(|ms| self.alerts.is_dismissed(&change.by, ms));
-        }
-        !self.alerts.dismissals.is_subset(&before)
     }
 }

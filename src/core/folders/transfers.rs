@@ -2,14 +2,16 @@
 
 use super::Folders;
 use super::entry::Content;
-use super::event::{Effect, Event, FilePart, FileState};
+use super::event::{Effect, FilePart, FileState};
 use super::folder::Miss;
-use super::frame::{FolderFrame, NamedPart};
+use super::frame::NamedPart;
+use super::holder::Holder;
 use super::index::Row;
 use super::key::FolderId;
 use super::layout::Part;
 use super::replica::job::Done;
 use super::replica::protocol::{Denial, ReplicaError};
+use super::requests::{ReplicaCall, Request};
 use super::uploads::nope;
 use crate::mesh::NodeId;
 use crate::pieces::frame::Reject;
@@ -59,7 +61,7 @@ impl Folders {
             row.kind().content() == Some(content) && row.entry.kind.content() == Some(content)
         });
         let earlier = row.is_some_and(Row::is_shared)
-            && folder.may_write(peer)
+            && folder.view().may_write(peer)
             && self.peers.get(peer).is_some_and(|peer| peer.history);
         if current.is_none() && !earlier {
             // `Absent` withdraws the entry, so it is not the answer to a mere local change.
@@ -80,13 +82,13 @@ impl Folders {
     /// A peer refuses a request.
     pub(super) fn refused(
         &mut self,
-        peer: NodeId,
+        peer: Holder,
         number: u64,
         why: Reject,
         out: &mut Vec<Effect>,
     ) {
         let Some(request) = self.requests.take(&peer, number) else { return };
-        out.push(Effect::Drop { peer, request: number });
+        out.extend(peer.member().map(|peer| Effect::Drop { peer, request: number }));
         let miss = match why {
             Reject::Busy => {
                 self.requests.pause(&peer, self.now);
@@ -97,42 +99,33 @@ impl Folders {
         };
         for part in request.into_parts() {
             self.missed(&part, &peer, miss);
-            if why == Reject::Absent && miss == Miss::Lacks {
+            if let (Holder::Member(peer), Reject::Absent, Miss::Lacks) = (peer, why, miss) {
                 self.tell(part.folder, out, |folder, turn| folder.withdrawn(&part, &peer, turn));
             }
         }
     }
 
-    /// Turns the requests to the stand-ins of replicas into jobs.
-    pub(super) fn divert_to_replicas(&mut self, out: &mut Vec<Effect>) {
-        let is_diverted = |effect: &mut Effect| match effect {
-            Effect::Ask { peer, .. } | Effect::Drop { peer, .. } => {
-                !self.peers.contains_key(peer)
-                    && self.folders.values().any(|folder| folder.replicas.is_source(peer))
-            }
-            _ => false,
-        };
-        for effect in Vec::from_iter(out.extract_if(.., is_diverted)) {
-            let (request, folder, parts) = match effect {
-                Effect::Ask {
-                    peer,
-                    request,
-                    frame: FolderFrame::AskMany { folder, parts, .. },
-                    ..
-                } => ((peer, request), folder, parts.into_vec()),
-                Effect::Ask {
-                    peer,
-                    request,
-                    frame: FolderFrame::Ask { folder, path, content, part, .. },
-                    ..
-                } => ((peer, request), folder, vec![(path, content, part)]),
-                Effect::Drop { peer, request } => {
-                    self.on_all(out, |folder, turn| folder.cancel_fetch((peer, request), turn));
-                    continue;
+    /// The answer to a request has arrived.
+    pub(super) fn received(&mut self, peer: Holder, request: u64, out: &mut Vec<Effect>) {
+        if let Some((folder, open)) = self.requests.received(&peer, request, self.now) {
+            let Request { bytes, parts, .. } = open;
+            out.push(Effect::Store { folder, peer, request, bytes, parts });
+        }
+    }
+
+    /// Turns the requests to replicas into jobs.
+    pub(super) fn ask_replicas(&mut self, out: &mut Vec<Effect>) {
+        for call in self.requests.take_replica_calls() {
+            match call {
+                ReplicaCall::Fetch { replica, request, folder, parts } => {
+                    self.tell(folder, out, |folder, turn| {
+                        folder.fetch_from_replica(&replica, request, &parts, turn)
+                    })
                 }
-                _ => continue,
-            };
-            self.tell(folder, out, |folder, turn| folder.fetch_from_replica(request, &parts, turn));
+                ReplicaCall::Cancel { replica, request } => self.on_all(out, |folder, turn| {
+                    folder.replicas.cancel_fetch(&replica, request, turn)
+                }),
+            }
         }
     }
 
@@ -152,13 +145,13 @@ impl Folders {
             folder.replica_job_ended(&replica, number, result, turn)
         });
         match (fetch.flatten(), refusal) {
-            (Some((peer, request)), None) => self.route(Event::Received { peer, request }, out),
-            (Some((peer, request)), Some(why)) => self.refused(peer, request, why, out),
+            (Some(request), None) => self.received(Holder::Replica(replica), request, out),
+            (Some(request), Some(why)) => self.refused(Holder::Replica(replica), request, why, out),
             (None, _) => {}
         }
     }
 
-    pub(super) fn missed(&mut self, part: &FilePart, peer: &NodeId, miss: Miss) {
+    pub(super) fn missed(&mut self, part: &FilePart, peer: &Holder, miss: Miss) {
         if let Some(folder) = self.folders.get_mut(&part.folder) {
             folder.missed(part, peer, miss);
         }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use super::publisher::Settling;
 use super::{Folder, Turn};
-use crate::folders::entry::Entry;
 use crate::folders::event::Effect;
 use crate::folders::folder::Miss;
 use crate::folders::frame::FolderFrame;
+use crate::folders::holder::Holder;
 use crate::folders::key::FolderId;
 use crate::mesh::NodeId;
 use crate::mesh::access::{Access, FolderRole};
@@ -29,38 +29,20 @@ pub(in crate::folders) fn own_role(access: &Access, folder: &FolderId, me: &Node
 }
 
 impl Folder {
-    /// The most that another node may do. While this node is excluded, it deals with nobody.
-    pub(super) fn role(&self, id: &NodeId) -> FolderRole {
-        match self.own_role {
-            FolderRole::Excluded => FolderRole::Excluded,
-            _ => self.access.folder_role(&self.id.0, id),
-        }
-    }
-
-    pub(super) fn is_excluded(&self, id: &NodeId) -> bool {
-        self.role(id) == FolderRole::Excluded
-    }
-
     /// Whether frames about the folder may pass between this node and another one now.
     pub fn talks_to(&self, id: &NodeId) -> bool {
-        !self.is_excluded(id) && !self.access.is_held(id)
-    }
-
-    /// Whether an entry is a change that this node made before it learned of its restriction. The members may have
-    /// ignored it.
-    pub(super) fn may_be_ignored(&self, entry: &Entry) -> bool {
-        self.own_role < FolderRole::Write
-            && (entry.by == self.label || self.access.member_named(&entry.by) == Some(self.me))
+        !self.view().is_excluded(id) && !self.access.is_held(id)
     }
 
     /// The role under which a conversation runs; none if there must be no conversation.
     fn terms(&self, id: &NodeId) -> Option<FolderRole> {
-        self.talks_to(id).then(|| self.role(id))
+        self.talks_to(id).then(|| self.view().role(id))
     }
 
     /// Applies a new access check. Returns the linked peers whose rights have changed.
     pub fn set_access(&mut self, access: Arc<Access>, turn: &mut Turn) -> Vec<NodeId> {
-        let known: BTreeSet<NodeId> = self.known().chain(turn.peers.keys().copied()).collect();
+        let known: BTreeSet<NodeId> =
+            self.view().known().chain(turn.peers.keys().copied()).collect();
         let before: Vec<_> = known.into_iter().map(|id| (id, self.terms(&id))).collect();
         self.own_role = own_role(&access, &self.id, turn.me);
         self.access = access;
@@ -79,7 +61,7 @@ impl Folder {
         self.graph_changed(turn);
         self.join_at = turn.now;
         for id in &changed {
-            if self.may_write(id) {
+            if self.view().may_write(id) {
                 self.announce_writer(*id, turn);
             }
         }
@@ -94,7 +76,7 @@ impl Folder {
             return;
         }
         self.settling = Settling::default();
-        self.local_burst = None;
+        self.alerts.local = None;
         self.replicas.touch_all();
         if receive_only {
             // Entries that have lost against this node's changes count now.
@@ -107,16 +89,17 @@ impl Folder {
     /// Ends everything that is under way with a node, because it began under other rights.
     fn break_off(&mut self, id: &NodeId, turn: &mut Turn) {
         self.contacts.remove(id);
-        for part in turn.requests.take_folder(*id, self.id, turn.out) {
-            self.missed(&part, id, Miss::Lacks);
+        let holder = Holder::Member(*id);
+        for part in turn.requests.take_folder(holder, self.id, turn.out) {
+            self.missed(&part, &holder, Miss::Lacks);
         }
         if !self.members.contains_key(id) {
             return;
         }
         self.record_members(turn);
         self.members.remove(id);
-        self.end_conversation(id, turn);
-        self.restart_gathering(turn.now);
+        self.end_conversation(&holder, turn);
+        self.restores.restart_gathering(turn.now);
         if !self.talks_to(id) {
             // Otherwise the peer would go on showing this node as online and up to date.
             turn.out

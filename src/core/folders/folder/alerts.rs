@@ -1,20 +1,25 @@
 //! Follows the bursts of changes, raises alerts for mass changes, and ends them on all members.
 
+use std::collections::BTreeMap;
+
 use super::wants::Wants;
-use super::{Folder, Turn};
+use super::{FolderView, Turn};
 use crate::folders::area::GIT_HEADS;
-use crate::folders::burst::{Burst, Review};
-use crate::folders::contact::Urgency;
+use crate::folders::burst::{Burst, Prelude, Review};
 use crate::folders::entry::{Entry, Kind};
 use crate::folders::event::Effect;
 use crate::folders::frame::{FolderFrame, MEMBERS_MAX};
 use crate::folders::index::{Index, Row, Seen};
+use crate::folders::key::FolderId;
 use crate::folders::problem::FolderProblem;
-use crate::folders::state::Dismissal;
+use crate::folders::state::{self, DISMISSALS_MAX, Dismissal, FolderState};
 use crate::folders::status::MassChange;
-use crate::mesh::NodeId;
+use crate::mesh::record::LABEL_BYTES_MAX;
+use crate::mesh::{NodeId, Time};
 use crate::wire::bounded::{List, Text};
 
+/// Maximum number of remembered mass changes.
+const MASS_CHANGES_MAX: usize = 1_024;
 /// How long a mass change is an alert, milliseconds.
 const ALERT_MS: u64 = 24 * 3_600_000;
 /// The longest time from a change until it is published, milliseconds. Members know only the latter time.
@@ -36,62 +41,93 @@ fn has_moved(index: &Index, wants: &Wants, (old_ns, new_ns): (i64, i64)) -> impl
     move |git| old_ns < new_ns && GIT_HEADS.iter().any(|name| is_later(format!("{git}/{name}")))
 }
 
-impl Folder {
-    pub(super) fn bursts(&self) -> impl Iterator<Item = &Burst> {
-        self.local_burst.iter().chain(self.remote_bursts.values())
+/// The mass changes of a folder, and the bursts that may become one.
+#[derive(Debug, Default)]
+pub(super) struct Alerts {
+    /// Deletions and rewrites on this disk, and those of other members.
+    pub local: Option<Burst>,
+    remote: BTreeMap<Text<LABEL_BYTES_MAX>, Burst>,
+    preludes: BTreeMap<Text<LABEL_BYTES_MAX>, Prelude>,
+    /// Oldest first.
+    changes: Vec<MassChange>,
+    agreed: state::Alerts,
+}
+
+impl Alerts {
+    /// Takes its share of a saved state.
+    pub fn take_from(state: &mut FolderState) -> Alerts {
+        let changes = std::mem::take(&mut state.mass_changes);
+        Alerts { changes, agreed: std::mem::take(&mut state.alerts), ..Alerts::default() }
+    }
+
+    pub fn save_to(&self, state: &mut FolderState) {
+        state.mass_changes = self.changes.clone();
+        state.alerts = self.agreed.clone();
+    }
+
+    pub fn next_review(&self) -> Option<Time> {
+        self.local.iter().chain(self.remote.values()).map(Burst::review_at).min()
+    }
+
+    /// When a member's mass change that is not recorded yet will be.
+    pub fn unrecorded_until(&self) -> Option<Time> {
+        self.remote.values().find(|burst| burst.is_unreported()).map(Burst::review_at)
+    }
+
+    /// Whether a mass change has begun just after this time.
+    pub fn began_after(&self, unix_ms: u64) -> bool {
+        self.changes.iter().any(|change| change.before_ms == unix_ms)
     }
 
     /// Counts a change on this disk. Returns whether it adds to a mass change.
-    pub(super) fn count_local_change(
+    pub fn count_local(
         &mut self,
         path: &str,
         old: &Entry,
         new: &Seen,
+        folder: &FolderView,
         turn: &Turn,
     ) -> bool {
         let (dates, old, new) = ((old.modified_ns, new.modified_ns), &old.kind, &new.kind);
-        if self.receive_only || self.is_doubted(path) {
-            return false;
-        }
         let mut is_mass = false;
         if Burst::is_loss(old, new) {
-            let files = self.index.totals().files;
+            let files = folder.index.totals().files;
             let begin = || Burst::new(turn.now, turn.unix_ms, files, turn.label);
-            let burst = self.local_burst.get_or_insert_with(begin);
+            let burst = self.local.get_or_insert_with(begin);
             burst.is_among(files);
-            let exists = |path: &str| shares(&self.index, path);
+            let exists = |path: &str| shares(folder.index, path);
             if burst.count(path, (old, new), turn.now, exists) {
-                burst.recall_git_move(path, exists, has_moved(&self.index, &self.wants, dates));
+                burst.recall_git_move(path, exists, has_moved(folder.index, folder.wants, dates));
                 burst.authored_ms = turn.unix_ms;
                 is_mass = burst.is_mass();
             }
         }
-        if let Some(burst) = self.local_burst.as_mut().filter(|_| new.has_content()) {
+        if let Some(burst) = self.local.as_mut().filter(|_| new.has_content()) {
             burst.arrived(path, new, !old.has_content(), turn.now);
         }
         is_mass
     }
 
     /// Whether a rewrite on this disk should settle, because git may be about to explain it.
-    pub(super) fn awaits_git(&mut self, path: &str, old: &Entry, new: &Seen) -> bool {
-        let has_moved = has_moved(&self.index, &self.wants, (old.modified_ns, new.modified_ns));
-        let burst = self.local_burst.as_mut().filter(|_| Burst::is_loss(&old.kind, &new.kind));
+    pub fn awaits_git(&mut self, path: &str, old: &Entry, new: &Seen, folder: &FolderView) -> bool {
+        let has_moved = has_moved(folder.index, folder.wants, (old.modified_ns, new.modified_ns));
+        let burst = self.local.as_mut().filter(|_| Burst::is_loss(&old.kind, &new.kind));
         burst.is_some_and(|burst| {
-            burst.awaits_git(path, |path| shares(&self.index, path), has_moved)
+            burst.awaits_git(path, |path| shares(folder.index, path), has_moved)
         })
     }
 
     /// Counts a member's change.
-    pub(super) fn count_remote_change(&mut self, path: &str, entry: &Entry, turn: &Turn) {
+    pub fn count_remote(&mut self, path: &str, entry: &Entry, folder: &FolderView, turn: &Turn) {
         // Replacing a late change of a removed node is a repair. An alert would offer to bring the damage back.
-        let row = self.index.get(path).filter(|row| self.late_author(row).is_none());
+        let row = folder.index.get(path).filter(|row| folder.late_author(row).is_none());
         let old = row.as_ref().map_or(&Kind::Deleted, Row::kind);
-        let bursts = &mut self.remote_bursts;
+        let bursts = &mut self.remote;
         // A member chooses the names in its entries, so those beyond the limit share one burst.
         let has_room = bursts.len() < MEMBERS_MAX || bursts.contains_key(&entry.by);
         let by = if has_room { entry.by.clone() } else { Text::default() };
         if let Some(row) = row.as_ref().filter(|_| Burst::is_loss(old, &entry.kind)) {
-            let files = self.index.totals().files;
+            let files = folder.index.totals().files;
             let authored_ms = entry.version.latest_beyond(&row.entry.version);
             let prelude = self.preludes.get(&by).copied();
             let prelude = prelude
@@ -99,10 +135,11 @@ impl Folder {
             let begin = || Burst::new(turn.now, turn.unix_ms, files, &entry.by).after(prelude);
             let burst = bursts.entry(by.clone()).or_insert_with(begin);
             burst.is_among(files);
-            let exists = |path: &str| shares(&self.index, path) || self.wants.get(path).is_some();
+            let exists =
+                |path: &str| shares(folder.index, path) || folder.wants.get(path).is_some();
             if burst.count(path, (old, &entry.kind), turn.now, exists) {
                 let dates = (row.entry.modified_ns, entry.modified_ns);
-                burst.recall_git_move(path, exists, has_moved(&self.index, &self.wants, dates));
+                burst.recall_git_move(path, exists, has_moved(folder.index, folder.wants, dates));
                 burst.authored_ms = burst.authored_ms.max(authored_ms);
             }
         }
@@ -112,8 +149,15 @@ impl Folder {
     }
 
     /// Records the mass changes among the bursts that are due, or among all of them.
-    pub(super) fn review_bursts(&mut self, all: bool, turn: &mut Turn) {
-        let (settling, fetching) = (self.settling.is_mass(), self.wants.active() > 0);
+    /// `settling`: whether a local mass change is settling. Returns whether any was recorded.
+    pub fn review(
+        &mut self,
+        all: bool,
+        settling: bool,
+        folder: &FolderView,
+        turn: &mut Turn,
+    ) -> bool {
+        let fetching = folder.wants.active() > 0;
         let mut reviews = Vec::new();
         let mut goes_on = |burst: &mut Burst, busy: bool| {
             if !all && burst.review_at() > turn.now {
@@ -126,8 +170,8 @@ impl Folder {
             reviews.extend(review.map(|review| (review, burst.authored_ms)));
             !burst.is_over(turn.now)
         };
-        self.local_burst.take_if(|burst| !goes_on(burst, settling));
-        self.remote_bursts.retain(|by, burst| {
+        self.local.take_if(|burst| !goes_on(burst, settling));
+        self.remote.retain(|by, burst| {
             let goes_on = goes_on(burst, fetching);
             if burst.is_mass() {
                 self.preludes.remove(by);
@@ -136,39 +180,52 @@ impl Folder {
             }
             goes_on
         });
+        let has_recorded = !reviews.is_empty();
         for (Review { mut change, has_grown }, authored_ms) in reviews {
-            change.dismissed |= self.state.alerts.is_dismissed(&change.by, authored_ms);
-            if self.state.record(change.clone(), authored_ms, has_grown) {
-                self.warn(FolderProblem::MassChange(change), turn);
+            change.dismissed |= self.agreed.is_dismissed(&change.by, authored_ms);
+            if self.record(change.clone(), authored_ms, has_grown) {
+                folder.warn(FolderProblem::MassChange(change), turn);
             }
-            self.save_state_now(turn);
         }
+        has_recorded
     }
 
-    pub(super) fn alerts(&self, unix_ms: u64) -> impl Iterator<Item = &MassChange> {
-        self.state.mass_changes.iter().rev().filter(move |change| {
+    /// Adds or updates a mass change. A dismissed alert returns only if it `has_grown`. Returns whether an alert begins.
+    fn record(&mut self, change: MassChange, authored_ms: u64, has_grown: bool) -> bool {
+        self.agreed.authored_ms.insert((change.before_ms, change.by.clone()), authored_ms);
+        let same =
+            |known: &&mut MassChange| known.before_ms == change.before_ms && known.by == change.by;
+        if let Some(known) = self.changes.iter_mut().rev().find(same) {
+            let was_dismissed = known.dismissed;
+            let dismissed = change.dismissed || was_dismissed && !has_grown;
+            *known = MassChange { dismissed, ..change };
+            return was_dismissed && !dismissed;
+        }
+        if self.changes.len() >= MASS_CHANGES_MAX {
+            let oldest = self.changes.remove(0);
+            self.agreed.authored_ms.remove(&(oldest.before_ms, oldest.by));
+        }
+        let begins = !change.dismissed;
+        self.changes.push(change);
+        begins
+    }
+
+    /// The mass changes that are alerts, newest first.
+    pub fn open(&self, unix_ms: u64) -> impl Iterator<Item = &MassChange> {
+        self.changes.iter().rev().filter(move |change| {
             !change.dismissed && unix_ms.saturating_sub(change.until_ms) < ALERT_MS
         })
     }
 
-    /// Ends the alerts on this node. Returns their number.
-    pub(super) fn dismiss_alerts(&mut self, turn: &mut Turn) -> u64 {
-        self.review_bursts(true, turn);
-        let count = self.alerts(turn.unix_ms).count();
-        self.state.mass_changes.iter_mut().for_each(|change| change.dismissed = true);
-        self.state_changed(turn.now);
-        count as u64
-    }
-
-    /// Ends the selected alerts on all members. Returns their number.
-    pub(super) fn dismiss_everywhere(
+    /// Ends the selected alerts on this node. Returns their number, and the dismissals that would end
+    /// them on all members.
+    pub fn end(
         &mut self,
         selects: impl Fn(&MassChange) -> bool,
-        turn: &mut Turn,
-    ) -> u64 {
-        self.review_bursts(true, turn);
+        turn: &Turn,
+    ) -> (u64, Vec<Dismissal>) {
         let dismissal = |change: &MassChange| {
-            let authored_ms = self.state.alerts.authored_ms(change)?;
+            let authored_ms = self.agreed.authored_ms(change)?;
             let is_own = change.by == **turn.label;
             Some(Dismissal {
                 by: Text::first_of(&change.by),
@@ -176,48 +233,39 @@ impl Folder {
                 until_ms: if is_own { turn.unix_ms.max(authored_ms) } else { authored_ms },
             })
         };
-        let selected = Vec::from_iter(self.alerts(turn.unix_ms).filter(|change| selects(change)));
+        let selected = Vec::from_iter(self.open(turn.unix_ms).filter(|change| selects(change)));
         let count = selected.len() as u64;
         let dismissals = Vec::from_iter(selected.into_iter().filter_map(dismissal));
-        for change in self.state.mass_changes.iter_mut().filter(|change| selects(change)) {
-            change.dismissed = true;
-        }
-        self.state_changed(turn.now);
-        self.add_dismissals(&dismissals, turn);
-        count
+        self.changes.iter_mut().for_each(|change| change.dismissed |= selects(change));
+        (count, dismissals)
     }
 
-    /// A restore that began at `begun_ms` has brought back the state at `at_ms`. The changes since then are no alert any
-    /// more, and neither is the restore itself.
-    pub(super) fn dismiss_undone(&mut self, at_ms: u64, begun_ms: u64, turn: &mut Turn) {
-        self.dismiss_everywhere(|change| (at_ms..begun_ms).contains(&change.before_ms), turn);
-        let own = Dismissal { by: turn.label.clone(), from_ms: begun_ms, until_ms: turn.unix_ms };
-        self.add_dismissals(&[own], turn);
+    /// Ends the selected alerts on this node, and drops the members' bursts that would raise them again.
+    pub fn discard(&mut self, selects: impl Fn(&MassChange) -> bool) {
+        self.remote.retain(|_, burst| !selects(burst.change()));
+        self.changes.iter_mut().for_each(|change| change.dismissed |= selects(change));
     }
 
-    /// Handles a member's [`FolderFrame::Dismissed`].
-    pub fn member_dismissed(&mut self, peer: &NodeId, dismissals: &[Dismissal], turn: &mut Turn) {
-        if self.members.contains_key(peer) && self.may_write(peer) {
-            self.add_dismissals(dismissals, turn);
+    /// Adds dismissals, and ends the alerts that they cover. Returns whether any is new.
+    pub fn dismiss(&mut self, dismissals: &[Dismissal], unix_ms: u64) -> bool {
+        let before = self.agreed.dismissals.clone();
+        self.agreed.dismissals.extend(dismissals.iter().cloned());
+        let recent = Vec::from_iter(self.agreed.recent(unix_ms).cloned());
+        self.agreed.dismissals = recent.into_iter().rev().take(DISMISSALS_MAX).collect();
+        for change in &mut self.changes {
+            let authored_ms = self.agreed.authored_ms(change);
+            change.dismissed |=
+                authored_ms.is_some_and(|ms| self.agreed.is_dismissed(&change.by, ms));
         }
+        !self.agreed.dismissals.is_subset(&before)
     }
 
-    fn add_dismissals(&mut self, dismissals: &[Dismissal], turn: &mut Turn) {
-        if !self.state.dismiss(dismissals, turn.unix_ms) {
-            return;
-        }
-        self.state_changed(turn.now);
-        self.contact_all(Urgency::Change, turn.now);
-        for peer in self.members.keys() {
-            self.tell_dismissals(*peer, turn);
-        }
-    }
-
-    pub(super) fn tell_dismissals(&self, peer: NodeId, turn: &mut Turn) {
-        let dismissals = List::first_of(self.state.alerts.recent(turn.unix_ms).cloned());
+    /// Tells a member the recent dismissals.
+    pub fn tell(&self, folder: FolderId, peer: NodeId, turn: &mut Turn) {
+        let dismissals = List::first_of(self.agreed.recent(turn.unix_ms).cloned());
         if !dismissals.is_empty() && turn.peers.get(&peer).is_some_and(|peer| peer.removals) {
-            let frame = FolderFrame::Dismissed { folder: self.id, dismissals };
-            turn.out.push(Effect::Send { peer, frame });
+            turn.out
+                .push(Effect::Send { peer, frame: FolderFrame::Dismissed { folder, dismissals } });
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Where the loser of a conflict is kept.
 
-use super::{Folder, Turn};
+use super::{FolderView, Turn};
 use crate::folders::conflict::{conflict_path, family_of};
 use crate::folders::entry::Entry;
 use crate::folders::history::Fate;
@@ -9,7 +9,7 @@ use crate::folders::index::{FolderPath, Row, Seen};
 /// Maximum number of conflict copies of one file. Further losers go to the history.
 pub const CONFLICT_COPIES_MAX: usize = 10;
 
-impl Folder {
+impl FolderView<'_> {
     /// The path at which to keep a file that lost a conflict, and the row for that path. None if the same content is
     /// there already, or if the file has too many copies.
     pub(super) fn place_beside(

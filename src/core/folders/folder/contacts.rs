@@ -12,6 +12,7 @@ use super::{Folder, Turn};
 use crate::folders::contact::{Contact, Sighting, Standing, Urgency};
 use crate::folders::event::Effect;
 use crate::folders::frame::FolderFrame;
+use crate::folders::holder::Holder;
 use crate::folders::index::FolderPath;
 use crate::folders::link_budget::Need;
 use crate::folders::member::Member;
@@ -65,7 +66,8 @@ impl Folder {
     /// Follows the graph. A member that comes back gets its missing changes at once.
     pub fn graph_changed(&mut self, turn: &mut Turn) {
         self.follow_replicas(turn);
-        let known: BTreeSet<NodeId> = self.known().filter(|id| !self.is_excluded(id)).collect();
+        let known: BTreeSet<NodeId> =
+            self.view().known().filter(|id| !self.view().is_excluded(id)).collect();
         self.contacts.retain(|id, _| known.contains(id));
         for id in known {
             let behind = self.backlog_of(&id) != Some(0);
@@ -95,7 +97,7 @@ impl Folder {
     /// Gets a fresh report from each reachable member, because the user waits for it.
     pub(super) fn await_members(&mut self, urgency: Urgency, turn: &Turn) {
         self.replicas.refresh(None);
-        for id in self.member_ids() {
+        for id in self.view().member_ids() {
             if !self.members.contains_key(&id) {
                 self.contact(id, turn).await_report(urgency, turn.now);
             }
@@ -136,7 +138,7 @@ impl Folder {
 
     /// The members that must be contacted now.
     pub fn demands(&self, me: NodeId, now: Time) -> Vec<(NodeId, Urgency)> {
-        let mut demands = Vec::from_iter(self.replica_demands(now));
+        let mut demands = Vec::from_iter(self.replicas.demands(&self.view(), now));
         if !self.is_talking() {
             return demands;
         }
@@ -145,7 +147,7 @@ impl Folder {
         let mut between = 0;
         for (id, contact) in ring {
             let Some(sighting) = contact.sighting.filter(|_| self.talks_to(id)) else { continue };
-            let writes = self.may_write(id);
+            let writes = self.view().may_write(id);
             let most = if sighting.modern { WRITERS_CONTACTED } else { LEGACY_LINKS };
             if between < most || !writes || contact.is_awaited() {
                 demands.extend(contact.due(now).map(|urgency| (*id, urgency)));
@@ -159,19 +161,20 @@ impl Folder {
     pub fn need(&mut self, peer: &NodeId, now: Time) -> Option<Need> {
         let Some(member) = self.members.get_mut(peer) else {
             let Some(contact) = self.contacts.get(peer) else {
-                return self.replica_need(peer, now);
+                return self.replicas.need(peer, !self.restores.is_empty(), &self.view(), now);
             };
             let greeted = contact.is_greeted() && self.is_talking();
             return Some(if greeted { Need::Sync } else { Need::Nothing });
         };
-        if self.jobs.values().any(|job| job.is_gathering()) {
+        if self.restores.are_gathering() {
             return Some(Need::Job);
         }
+        let holder = Holder::Member(*peer);
         if self.wants.len() <= SEARCHED_AT_ONCE || member.searched_at + SEARCH_EVERY <= now {
             member.searched_at = now;
-            member.supplies = self.wants.depend_on(peer);
-            member.restores = !self.jobs.is_empty()
-                && (self.wants.held_by(peer))
+            member.supplies = self.wants.depend_on(&holder);
+            member.restores = !self.restores.is_empty()
+                && (self.wants.held_by(&holder))
                     .any(|(_, want)| matches!(want.origin, Origin::Restore(_)));
         }
         Some(if member.restores {
@@ -185,16 +188,18 @@ impl Folder {
 
     /// Plans the next contact with a member whose link has closed. Its wants must not have been dropped yet.
     pub(super) fn plan_contact(&mut self, peer: &NodeId, member: &Member, turn: &Turn) {
-        let exchanged = member.has_exchanged() && !self.wants.depend_on(peer);
-        let lost = || self.wants.held_by(peer).filter(|(_, want)| want.holders.len() == 1);
+        let holder = Holder::Member(*peer);
+        let exchanged = member.has_exchanged() && !self.wants.depend_on(&holder);
+        let lost = || self.wants.held_by(&holder).filter(|(_, want)| want.holders.len() == 1);
         let held = lost().count();
         // Two holders of a change that keeps failing must not take turns without a pause.
-        let is_finished = exchanged && self.wants.held_by(peer).next().is_none();
+        let is_finished = exchanged && self.wants.held_by(&holder).next().is_none();
         let troubles = || lost().filter_map(|(path, want)| Some((path, want.trouble()?)));
         let failing = troubles().count();
         let troubles = troubles().take(PATHS_SHOWN).map(|(path, why)| (path.clone(), why.into()));
         let troubles = troubles.collect();
-        let unsent = member.progress.filter(|_| self.may_write(peer)).map_or(0, |p| p.unsent);
+        let unsent =
+            member.progress.filter(|_| self.view().may_write(peer)).map_or(0, |p| p.unsent);
         let contact = self.contact(*peer, turn);
         contact.progress = member.progress.unwrap_or_default();
         contact.reported = member.reported_status();
@@ -269,7 +274,7 @@ impl Folder {
 
     /// A writer reports that these members have applied an index with this digest.
     pub fn synced(&mut self, peer: &NodeId, digest: u64, members: &[NodeId], turn: &Turn) {
-        let trusted = self.members.contains_key(peer) && self.may_write(peer);
+        let trusted = self.members.contains_key(peer) && self.view().may_write(peer);
         if !trusted || digest != self.index.digest() {
             return;
         }

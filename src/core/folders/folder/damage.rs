@@ -5,16 +5,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::wants::Origin;
-use super::{Folder, Turn};
-use crate::folders::contact::Urgency;
-use crate::folders::event::Effect;
-use crate::folders::index::{FolderPath, Row, Seen, Stamp};
-use crate::folders::problem::FolderProblem;
-use crate::folders::scan::{Damage, Scope};
+use crate::folders::index::{FolderPath, Index, Row, Seen};
+use crate::folders::scan::Damage;
+use crate::folders::state::{FolderState, Health};
 use crate::folders::status::{Hold, HoldReason, PATHS_SHOWN};
 use crate::mesh::Time;
-use crate::mesh::low_power::PowerMode;
 
 /// Time from the beginning of one scrub to the next, and for which a repair is reported, milliseconds.
 pub(super) const MONTH_MS: u64 = 30 * 24 * 3_600_000;
@@ -25,167 +20,179 @@ const STEP_PATHS: usize = 256;
 const REST_FACTOR: u32 = 20;
 const REST_MIN: Duration = Duration::from_secs(1);
 
-/// The progress of the scrub in this run.
+/// The damaged files of a folder, and the scrub that looks for them.
 #[derive(Debug, Default)]
-pub(super) struct Scrub {
-    /// When the step that is under way began.
-    begun: Option<Time>,
+pub(super) struct Damages {
+    health: Health,
+    /// Damaged files by the fingerprint and date of their wrong content, to recognise them under another name.
+    files: BTreeMap<(u64, i64), DamagedFile>,
+    /// When the step of the scrub that is under way began.
+    step_begun: Option<Time>,
     rests_until: Time,
 }
 
-/// Damaged files by the fingerprint and date of their wrong content, to recognise them under another name.
-pub(super) type DamagedFiles = BTreeMap<(u64, i64), DamagedFile>;
-
 #[derive(Debug)]
-pub(super) struct DamagedFile {
+struct DamagedFile {
     /// Where it is; none if it has left its path.
     path: Option<FolderPath>,
     sound: Seen,
     damage: Damage,
 }
 
+/// What it means that a path differs from its row.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Finding {
+    /// An ordinary change.
+    Sound,
+    Damaged,
+    StillDamaged,
+    /// A damaged file was edited or deleted.
+    Changed,
+}
+
 fn key(seen: &Seen) -> (u64, i64) {
     (seen.kind.fingerprint(), seen.modified_ns)
 }
 
-fn hold(path: &str) -> Hold {
-    Hold { path: path.to_owned(), reason: HoldReason::Damaged }
-}
+impl Damages {
+    /// Takes its share of a saved state.
+    pub fn take_from(state: &mut FolderState) -> Damages {
+        Damages { health: std::mem::take(&mut state.health), ..Damages::default() }
+    }
 
-impl Folder {
-    /// Handles a path that differs from its row, if it is or stays damaged. Returns whether it does.
-    pub(super) fn holds_as_damaged(
+    pub fn save_to(&self, state: &mut FolderState) {
+        state.health = self.health.clone();
+    }
+
+    /// See [`Health::indexed_until_ms`].
+    pub fn indexed_until_ms(&self) -> u64 {
+        self.health.indexed_until_ms
+    }
+
+    pub fn has(&self, path: &str) -> bool {
+        self.health.damaged.contains_key(path)
+    }
+
+    /// Whether a file may be repaired without asking the user.
+    pub fn is_certain(&self, path: &str) -> bool {
+        self.health.damaged.get(path) == Some(&Damage::Certain)
+    }
+
+    /// Judges a path that differs from its row. `damage`: what the scan says.
+    pub fn examine(
         &mut self,
         path: &FolderPath,
         row: &Row,
-        (seen, stamp): (&Seen, Option<Stamp>),
+        seen: &Seen,
         damage: Option<Damage>,
-        turn: &mut Turn,
-    ) -> bool {
-        let held = || Row { entry: row.entry.clone(), stamp, stray: Some(Box::new(seen.clone())) };
-        if let Some(damage) = damage.filter(|_| row.stray.is_none()) {
-            self.state.health.damaged.insert(path.to_string(), damage);
-            // The row must not be saved without its mark, or the next run would publish it.
-            self.save_state_now(turn);
-            self.put(path, held(), turn);
-            self.warn(FolderProblem::Damaged(vec![path.to_string()]), turn);
-            self.repair(path, turn);
-        } else if !self.is_damaged(path) {
-            return false;
+    ) -> Finding {
+        let finding = if let Some(damage) = damage.filter(|_| row.stray.is_none()) {
+            self.health.damaged.insert(path.to_string(), damage);
+            Finding::Damaged
+        } else if !self.has(path) {
+            return Finding::Sound;
         } else if row.kind().is_like(&seen.kind)
             || damage.is_some() && !row.entry.kind.is_like(&seen.kind)
         {
             // Neither a new date nor other wrong bytes make it an edit.
-            self.put(path, held(), turn);
+            Finding::StillDamaged
         } else {
             if !seen.kind.is_live() {
-                self.remember_damage(path, row, None);
+                self.remember(path, row, &row.seen(), None);
             }
-            if self.is_reverting(path) {
-                self.drop_want(path, turn);
-            }
-            self.end_damage(path, false, turn);
-        }
-        self.remember_damage(path, &held(), Some(path));
-        self.is_damaged(path)
+            return Finding::Changed;
+        };
+        self.remember(path, row, seen, Some(path));
+        finding
     }
 
-    /// Notes the wrong content in the row of a damaged path. `now_at`: where the file is.
-    fn remember_damage(&mut self, path: &str, row: &Row, now_at: Option<&FolderPath>) {
-        if let Some(damage) = self.state.health.damaged.get(path).copied() {
+    /// Notes the wrong content of a damaged path. `now_at`: where the file is.
+    fn remember(&mut self, path: &str, row: &Row, wrong: &Seen, now_at: Option<&FolderPath>) {
+        if let Some(damage) = self.health.damaged.get(path).copied() {
             let file = DamagedFile { path: now_at.cloned(), sound: Seen::of(&row.entry), damage };
-            self.damaged_files.insert(key(&row.seen()), file);
+            self.files.insert(key(wrong), file);
         }
     }
 
     /// If this is a damaged file under another name: what it should be, and how certain the damage is.
-    pub(super) fn known_damage(&self, seen: &Seen) -> Option<(Seen, Damage)> {
-        let file = self.damaged_files.get(&key(seen))?;
-        let is_open = file.path.as_ref().is_none_or(|path| self.is_damaged(path));
+    pub fn recognize(&self, seen: &Seen) -> Option<(Seen, Damage)> {
+        let file = self.files.get(&key(seen))?;
+        let is_open = file.path.as_ref().is_none_or(|path| self.has(path));
         is_open.then(|| (file.sound.clone(), file.damage))
     }
 
-    pub(super) fn damage_holds(&self) -> impl Iterator<Item = Hold> {
-        self.state.health.damaged.keys().take(PATHS_SHOWN).map(|path| hold(path))
+    pub fn holds(&self) -> impl Iterator<Item = Hold> {
+        let paths = self.health.damaged.keys().take(PATHS_SHOWN);
+        paths.map(|path| Hold { path: path.clone(), reason: HoldReason::Damaged })
     }
 
-    /// Goes on with the repairs of an earlier run.
-    pub(super) fn resume_repairs(&mut self, turn: &mut Turn) {
-        self.state.health.damaged.retain(|path, _| self.index.strays().contains(path.as_str()));
-        for path in self.state.health.damaged.clone().into_keys().map(FolderPath::from) {
-            if let Some(row) = self.index.get(&path) {
-                self.remember_damage(&path, &row, Some(&path));
+    /// Returns the files that an earlier run has found damaged, and that still are.
+    pub fn resume(&mut self, index: &Index) -> Vec<FolderPath> {
+        self.health.damaged.retain(|path, _| index.strays().contains(path.as_str()));
+        let paths =
+            Vec::from_iter(self.health.damaged.keys().map(|path| FolderPath::from(&**path)));
+        for path in &paths {
+            if let Some(row) = index.get(path) {
+                self.remember(path, &row, &row.seen(), Some(path));
             }
-            self.repair(&path, turn);
         }
-    }
-
-    fn repair(&mut self, path: &FolderPath, turn: &mut Turn) {
-        let is_certain = self.state.health.damaged.get(&**path) == Some(&Damage::Certain);
-        if let Some(row) =
-            self.index.get(path).filter(|_| is_certain && self.wants.get(path).is_none())
-        {
-            self.wants.insert(path.clone(), row.entry, self.sources(), Origin::Revert);
-            self.replicas.refresh(None);
-            self.contact_all(Urgency::Change, turn.now);
-        }
-    }
-
-    pub(super) fn is_damaged(&self, path: &str) -> bool {
-        self.state.health.damaged.contains_key(path)
+        paths
     }
 
     /// A file is no longer damaged, because it was changed or accepted, or else `is_repaired`.
-    pub(super) fn end_damage(&mut self, path: &str, is_repaired: bool, turn: &Turn) {
-        let health = &mut self.state.health;
-        if health.damaged.remove(path).is_none() {
-            return;
-        }
-        if is_repaired {
+    /// Returns whether it was damaged.
+    pub fn end(&mut self, path: &str, is_repaired: bool, unix_ms: u64) -> bool {
+        let health = &mut self.health;
+        let was_damaged = health.damaged.remove(path).is_some();
+        if was_damaged && is_repaired {
             health.repaired.retain(|(_, known)| known != path);
-            health.repaired.insert(0, (turn.unix_ms, path.to_owned()));
+            health.repaired.insert(0, (unix_ms, path.to_owned()));
             health.repaired.truncate(PATHS_SHOWN);
         }
-        self.state_changed(turn.now);
+        was_damaged
     }
 
     /// The files that were repaired lately, newest first.
-    pub(super) fn repaired(&self, unix_ms: u64) -> impl Iterator<Item = &String> {
-        let repaired = self.state.health.repaired.iter();
+    pub fn repaired(&self, unix_ms: u64) -> impl Iterator<Item = &String> {
+        let repaired = self.health.repaired.iter();
         let recent = repaired.filter(move |(at_ms, _)| unix_ms.saturating_sub(*at_ms) < MONTH_MS);
         recent.map(|(_, path)| path)
     }
 
     /// Ends the report of repairs. Returns 1 if there was one.
-    pub(super) fn dismiss_repairs(&mut self, turn: &Turn) -> u64 {
-        let was_reported = self.repaired(turn.unix_ms).next().is_some();
-        self.state.health.repaired.clear();
-        self.state_changed(turn.now);
+    pub fn dismiss_repairs(&mut self, unix_ms: u64) -> u64 {
+        let was_reported = self.repaired(unix_ms).next().is_some();
+        self.health.repaired.clear();
         was_reported.into()
     }
 
-    /// Begins the next step of the scrub, if it is due and nothing else needs the disk.
-    pub(super) fn scrub(&mut self, turn: &mut Turn) {
-        let health = &mut self.state.health;
-        let since_ms = health.scrub_begun_ms.unwrap_or(self.state.tracked_since_ms);
+    /// Whether the next step of the scrub is due. `tracked_since_ms`: when the folder began.
+    pub fn is_scrub_due(&self, tracked_since_ms: u64, now: Time, unix_ms: u64) -> bool {
+        let since_ms = self.health.scrub_begun_ms.unwrap_or(tracked_since_ms);
         // A time far in the future comes from a wrong clock.
-        let is_due = health.scrubbed_to.is_some() || since_ms.abs_diff(turn.unix_ms) >= MONTH_MS;
-        if !is_due || self.scrub.begun.is_some() || turn.now < self.scrub.rests_until {
-            return;
-        }
-        if turn.graph.node(turn.me).is_none_or(|me| PowerMode::of(&me.card) == PowerMode::Low) {
-            return;
-        }
-        if self.wants.active() > 0 || self.schedule.is_surveying() {
-            self.scrub.rests_until = turn.now + REST_MIN;
-            return;
-        }
+        let is_due = self.health.scrubbed_to.is_some() || since_ms.abs_diff(unix_ms) >= MONTH_MS;
+        is_due && self.step_begun.is_none() && now >= self.rests_until
+    }
+
+    /// Something else needs the disk.
+    pub fn postpone_scrub(&mut self, now: Time) {
+        self.rests_until = now + REST_MIN;
+    }
+
+    /// Begins a step of the scrub, and returns the files to read; none if the scrub has ended.
+    pub fn begin_step(
+        &mut self,
+        index: &Index,
+        now: Time,
+        unix_ms: u64,
+    ) -> Option<Vec<FolderPath>> {
+        let health = &mut self.health;
         if health.scrubbed_to.is_none() {
-            (health.scrub_begun_ms, health.scrubbed_to) = (Some(turn.unix_ms), Some(String::new()));
+            (health.scrub_begun_ms, health.scrubbed_to) = (Some(unix_ms), Some(String::new()));
         }
         let after = health.scrubbed_to.as_deref().unwrap_or_default();
         let (mut paths, mut bytes) = (Vec::new(), 0);
-        let files = self.index.after(after).filter(|(_, row)| row.kind().bytes() > 0);
+        let files = index.after(after).filter(|(_, row)| row.kind().bytes() > 0);
         for (path, row) in files.take(STEP_PATHS) {
             paths.push(path);
             bytes += row.kind().bytes();
@@ -195,24 +202,26 @@ impl Folder {
         }
         if paths.is_empty() {
             health.scrubbed_to = None;
-            return self.state_changed(turn.now);
+            return None;
         }
-        let (scan, scope) = (turn.next_number(), Scope::Scrub(paths));
-        self.scrub.begun = Some(turn.now);
-        self.schedule.add(scan, scope.clone(), turn.now);
-        turn.out.push(Effect::Scan { folder: self.id, scan, scope });
+        self.step_begun = Some(now);
+        Some(paths)
     }
 
     /// A step of the scrub has ended.
-    pub(super) fn scrubbed(&mut self, paths: &[FolderPath], now: Time) {
-        let took = self.scrub.begun.take().map_or(Duration::ZERO, |begun| now.since(begun));
-        self.scrub.rests_until = now + REST_MIN.max(took * REST_FACTOR);
-        self.state.health.scrubbed_to = paths.last().map(ToString::to_string);
-        self.state_changed(now);
+    pub fn end_step(&mut self, paths: &[FolderPath], now: Time) {
+        let took = self.step_begun.take().map_or(Duration::ZERO, |begun| now.since(begun));
+        self.rests_until = now + REST_MIN.max(took * REST_FACTOR);
+        self.health.scrubbed_to = paths.last().map(ToString::to_string);
+    }
+
+    /// The folder has halted, so the step that is under way will not end.
+    pub fn abandon_step(&mut self) {
+        (self.step_begun, self.rests_until) = (None, Time(0));
     }
 
     /// When the scrub goes on. It begins, and resumes after the low-power mode, with any event, such as a routine scan.
-    pub(super) fn next_scrub(&self, now: Time) -> Option<Time> {
-        Some(self.scrub.rests_until).filter(|at| *at > now)
+    pub fn next_wake(&self, now: Time) -> Option<Time> {
+        Some(self.rests_until).filter(|at| *at > now)
     }
 }

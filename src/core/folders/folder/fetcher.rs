@@ -4,6 +4,7 @@ use super::wants::{Origin, SMALL_BYTES, Stage, Want};
 use super::{Folder, Turn};
 use crate::folders::entry::Content;
 use crate::folders::event::FilePart;
+use crate::folders::holder::Holder;
 use crate::folders::index::FolderPath;
 use crate::folders::layout::Part;
 use crate::folders::requests::Manner;
@@ -143,7 +144,7 @@ impl Folder {
         if let Some(want) = self.fetching(&request.path, request.content)
             && modern
             && want.origin == Origin::Remote
-            && want.remove_holder(peer)
+            && want.remove_holder(&Holder::Member(*peer))
             && want.holders.is_empty()
         {
             self.drop_want(&request.path, turn);
@@ -157,7 +158,7 @@ impl Folder {
     }
 
     /// A part did not arrive, and must be requested again.
-    pub fn missed(&mut self, request: &FilePart, peer: &NodeId, miss: Miss) {
+    pub fn missed(&mut self, request: &FilePart, peer: &Holder, miss: Miss) {
         let Some(want) = self.request_again(request) else { return };
         match (miss, &mut want.stage) {
             (Miss::Bundle, Stage::Fetching { manner: manner @ Manner::Bundled, .. }) => {

@@ -9,6 +9,7 @@ use crate::folders::contact::{Sighting, Urgency};
 use crate::folders::event::Effect;
 use crate::folders::filter::is_rules_file;
 use crate::folders::frame::{Absence, FolderFrame, MEMBERS_MAX, NamedEntry, Progress};
+use crate::folders::holder::Holder;
 use crate::folders::member::{Member, Outlook};
 use crate::folders::outbox::FRESH_MAX;
 use crate::folders::status::Presence;
@@ -47,7 +48,7 @@ impl Folder {
         // does not reach. If none of them answers, the members after them are tried.
         let me = *turn.me;
         let after = self.writers.range((Excluded(me), Unbounded)).chain(self.writers.range(..me));
-        let after: Vec<NodeId> = after.copied().filter(|id| !self.is_excluded(id)).collect();
+        let after: Vec<NodeId> = after.copied().filter(|id| !self.view().is_excluded(id)).collect();
         if !self.members.is_empty() {
             self.sought = 0;
         }
@@ -70,42 +71,16 @@ impl Folder {
     /// Requests links to the members that are not connected, because the user may be waiting for them.
     pub(super) fn seek_members(&mut self, urgency: Urgency, turn: &mut Turn) {
         self.await_members(urgency, turn);
-        let unreachable = self
-            .member_ids()
-            .into_iter()
-            .filter(|id| !turn.peers.contains_key(id) && Sighting::of(turn.graph, id).is_none());
+        let unreachable =
+            self.view().member_ids().into_iter().filter(|id| {
+                !turn.peers.contains_key(id) && Sighting::of(turn.graph, id).is_none()
+            });
         turn.out.extend(unreachable.take(SOUGHT_MAX).map(|peer| Effect::NeedLink { peer }));
     }
 
-    /// All nodes that have or had the ticket, as far as this node knows. A node may occur more than once.
-    pub(super) fn known(&self) -> impl Iterator<Item = NodeId> {
-        self.writers.iter().chain(self.state.members.keys()).chain(self.members.keys()).copied()
-    }
-
     /// The connected members and replicas.
-    pub(super) fn sources(&self) -> Vec<NodeId> {
-        self.members.keys().copied().chain(self.replicas.sources()).collect()
-    }
-
-    /// Whether a peer is one of them.
-    pub(super) fn is_source(&self, peer: &NodeId) -> bool {
-        self.members.contains_key(peer) || self.replicas.is_source(peer)
-    }
-
-    /// Whether a node has or had the ticket.
-    pub fn knows(&self, id: &NodeId) -> bool {
-        self.writers.contains(id) || self.has_met(id)
-    }
-
-    /// Whether a node has ever proved to this node that it has the ticket.
-    pub fn has_met(&self, id: &NodeId) -> bool {
-        self.members.contains_key(id) || self.state.members.contains_key(id)
-    }
-
-    /// Whether a node has the ticket and has not left the folder, whatever its role.
-    pub fn has_joined(&self, id: &NodeId) -> bool {
-        let left = self.state.members.get(id).is_some_and(|record| record.left);
-        self.members.contains_key(id) || self.knows(id) && !left
+    pub(super) fn sources(&self) -> Vec<Holder> {
+        self.members.keys().copied().map(Holder::Member).chain(self.replicas.sources()).collect()
     }
 
     /// Greets a linked peer. A known member is expected to answer.
@@ -126,7 +101,7 @@ impl Folder {
         }
         let proof = self.key.proof(turn.me, &peer);
         let writer = self.key.writer_proof(turn.me, &peer);
-        let frame = if known || self.knows(&peer) || link.has_named(&self.id) {
+        let frame = if known || self.view().knows(&peer) || link.has_named(&self.id) {
             FolderFrame::Join { folder: self.id, proof, known, writer }
         } else if link.sharing {
             FolderFrame::BlindJoin { proof, writer }
@@ -165,14 +140,13 @@ impl Folder {
         // A peer that does not know this node has started afresh, so this side does, too.
         let modern = turn.peers.get(&peer).is_some_and(|peer| peer.history);
         let mut member = Member::new(modern, self.joining, turn.now);
-        member.unverified =
-            writer.is_some() && !self.has_write_key(&peer) && self.role(&peer) == FolderRole::Write;
+        member.unverified = writer.is_some()
+            && !self.view().has_write_key(&peer)
+            && self.view().role(&peer) == FolderRole::Write;
         self.members.insert(peer, member);
         self.contact(peer, turn).met();
         self.state_changed(turn.now);
-        for (_, want) in self.wants.iter_mut().filter(|(_, want)| want.origin == Origin::Revert) {
-            want.add_holder(peer);
-        }
+        self.wants.offer_reverts(Holder::Member(peer));
         self.name_writers(peer, turn);
         self.compare_removals(peer, false, turn);
     }
@@ -184,7 +158,7 @@ impl Folder {
             // The list may have been lost, and a member with a `Read` key ignores writers that nobody has named.
             self.name_writers(*peer, turn);
             self.compare_removals(*peer, true, turn);
-            self.tell_dismissals(*peer, turn);
+            self.alerts.tell(self.id, *peer, turn);
         } else {
             self.repeat_gone(*peer, turn);
         }
@@ -202,17 +176,17 @@ impl Folder {
         }
         for (path, entry) in entries {
             let full =
-                self.wants_under_way() >= if is_rules_file(&path) { 3 * WANTS_MAX } else { room };
+                self.wants.under_way() >= if is_rules_file(&path) { 3 * WANTS_MAX } else { room };
             if full && self.wants.get(&path).is_none() {
                 self.overrun = true;
                 continue;
             }
-            self.offered(peer, &path, entry, turn);
+            self.offered(&Holder::Member(*peer), &path, entry, turn);
             if is_edit {
                 self.expedite(&path);
             }
         }
-        if self.may_write(peer)
+        if self.view().may_write(peer)
             && let Some(member) = self.members.get_mut(peer)
         {
             member.has_spoken();
@@ -220,14 +194,9 @@ impl Folder {
         }
     }
 
-    /// Number of wants that are not stuck.
-    pub(super) fn wants_under_way(&self) -> usize {
-        self.wants.len() - self.wants.troubles().len()
-    }
-
     /// Asks for the entries that were dropped for lack of room, once most wants are done.
     pub(super) fn recover_from_overrun(&mut self, turn: &Turn) {
-        if self.overrun && self.wants_under_way() <= WANTS_MAX / 8 {
+        if self.overrun && self.wants.under_way() <= WANTS_MAX / 8 {
             self.overrun = false;
             self.recheck(turn);
         }
@@ -333,7 +302,7 @@ impl Folder {
 
     /// The link to a peer is down.
     pub fn unlinked(&mut self, peer: &NodeId, turn: &mut Turn) {
-        self.replica_unlinked(peer, turn);
+        self.disconnect_replica(peer, turn);
         if let Some(contact) = self.contacts.get_mut(peer) {
             contact.unlinked(turn.now);
         }
@@ -342,7 +311,7 @@ impl Folder {
         }
         if let Some(member) = self.members.remove(peer) {
             self.plan_contact(peer, &member, turn);
-            self.end_conversation(peer, turn);
+            self.end_conversation(&Holder::Member(*peer), turn);
             if turn.direct.contains(peer) {
                 self.join_at = self.join_at.min(turn.now + REJOIN_AFTER);
             }
@@ -372,14 +341,14 @@ impl Folder {
         if self.members.remove(peer).is_none() {
             return;
         }
-        self.end_conversation(peer, turn);
+        self.end_conversation(&Holder::Member(*peer), turn);
         if why.is_none() {
             self.join_at = self.join_at.min(turn.now + REJOIN_AFTER);
         }
     }
 
     /// Drops the wants that only a former member of `members` could deliver.
-    pub(super) fn end_conversation(&mut self, peer: &NodeId, turn: &mut Turn) {
+    pub(super) fn end_conversation(&mut self, peer: &Holder, turn: &mut Turn) {
         self.save_state_now(turn);
         let mut lost = Vec::new();
         for (path, want) in self.wants.iter_mut() {

@@ -4,14 +4,21 @@
 //! - `access` applies the member list, and `writers` tracks who has which key.
 //! - `members` exchanges entries with linked members, and `contacts` decides when the others need a link.
 //! - `puller` brings their changes to this disk, with `fetcher` for the content and `conflicts` for what loses.
-//! - `alerts` reports mass changes, and `removals` what removed nodes have changed. `damage` repairs damaged files.
-//! - `replicas` syncs with the encrypted replicas.
-//! - `restoring` lists and restores versions; `upkeep` removes what is not needed any more.
+//! - `removals` reports what removed nodes have changed, and `upkeep` removes what is not needed any more.
+//!
+//! Four parts are types of their own. They read the folder through a [`FolderView`], and say what it
+//! must do; `commands`, `replicating` and `scanning` do that.
+//!
+//! - [`Alerts`] reports mass changes.
+//! - [`Damages`] finds damaged files.
+//! - [`Restores`] lists and restores versions.
+//! - [`Replicas`] syncs with the encrypted replicas.
 //!
 //! A remote entry comes into the index only after its content is on this disk.
 
 mod access;
 mod alerts;
+mod commands;
 mod conflicts;
 mod contacts;
 mod damage;
@@ -22,12 +29,16 @@ mod publisher;
 mod puller;
 mod removals;
 mod replicas;
+mod replicating;
 mod restoring;
 mod scanning;
 mod status;
 mod suspects;
+#[cfg(test)]
+mod tests;
 mod twins;
 mod upkeep;
+mod view;
 mod wants;
 mod writers;
 
@@ -36,26 +47,29 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(super) use self::access::{own_role, restriction};
+use self::alerts::Alerts;
 use self::contacts::News;
-use self::damage::{DamagedFiles, Scrub};
+use self::damage::Damages;
 pub(super) use self::fetcher::Miss;
 use self::moves::Moves;
 use self::publisher::Settling;
 use self::removals::Removals;
-use self::restoring::Job;
+use self::replicas::Replicas;
+use self::restoring::Restores;
 use self::scanning::AfterScan;
 use self::upkeep::Upkeep;
+use self::view::{FolderView, view};
 use self::wants::Wants;
 pub use self::{
     conflicts::CONFLICT_COPIES_MAX, members::WANTS_MAX, upkeep::TOMBSTONES_MAX, wants::SMALL_BYTES,
 };
 use super::LocalNode;
-use super::burst::{Burst, Prelude};
 use super::contact::Contact;
 use super::entry::Entry;
-use super::event::{Answer, Command, Effect, OpenFolder, RowUpdate};
+use super::event::{Answer, Effect, OpenFolder, RowUpdate};
 use super::farewells::Farewells;
 use super::frame::{Absence, MEMBERS_MAX};
+use super::holder::Holder;
 use super::index::{FolderPath, Index, Row, Seen};
 use super::key::{FolderId, FolderKey};
 use super::member::Member;
@@ -77,8 +91,6 @@ use crate::wire::bounded::Text;
 
 /// Maximum number of paths of a folder, deleted ones included.
 pub const PATHS_MAX: usize = 1 << 22;
-/// Maximum number of commands that are under way in one folder.
-const COMMANDS_MAX: usize = 64;
 /// Minimum interval at which the state is saved. The first change after a pause is saved at once.
 const SAVE_EVERY: Duration = Duration::from_secs(1);
 
@@ -169,6 +181,7 @@ pub(super) struct Folder {
     pub confirm_deletes: bool,
     pub index: Index,
     phase: Phase,
+    /// The saved state, without what `alerts` and `damage` keep.
     state: FolderState,
     /// When `state` is saved; none if it is unchanged.
     save_at: Option<Time>,
@@ -185,21 +198,15 @@ pub(super) struct Folder {
     /// Whether the doubts were asked to be dropped under the current conditions.
     trusting: bool,
     settling: Settling,
-    /// Deletions and rewrites on this disk, and those of other members.
-    local_burst: Option<Burst>,
-    remote_bursts: BTreeMap<Text<LABEL_BYTES_MAX>, Burst>,
-    preludes: BTreeMap<Text<LABEL_BYTES_MAX>, Prelude>,
     /// Whether a member has a file that the present rules ignore.
     declines: bool,
-    scrub: Scrub,
-    damaged_files: DamagedFiles,
     moves: Moves,
     /// Whether paths were left out because the index is full.
     limit_reached: bool,
     /// Whether entries were dropped because there were too many wants.
     overrun: bool,
     pub members: BTreeMap<NodeId, Member>,
-    /// All other nodes that have the `Write` key, linked or not. [`Folder::may_write`] also checks their role.
+    /// All other nodes that have the `Write` key, linked or not. [`FolderView::may_write`] also checks their role.
     writers: BTreeSet<NodeId>,
     /// Nodes whose last greeting showed that they have only the `Read` key.
     readers: BTreeSet<NodeId>,
@@ -216,10 +223,12 @@ pub(super) struct Folder {
     /// When peers that are not members are greeted again.
     join_at: Time,
     wants: Wants,
-    jobs: BTreeMap<u64, Job>,
     upkeep: Upkeep,
     removals: Removals,
-    pub replicas: replicas::Replicas,
+    alerts: Alerts,
+    damage: Damages,
+    restores: Restores,
+    pub replicas: Replicas,
 }
 
 impl Folder {
@@ -263,6 +272,8 @@ impl Folder {
             index,
             phase: if paused { Phase::Paused } else { Phase::Starting },
             joining: state.members.is_empty(),
+            alerts: Alerts::take_from(&mut state),
+            damage: Damages::take_from(&mut state),
             state,
             save_at: first_start.then_some(now),
             saved_at: None,
@@ -273,12 +284,7 @@ impl Folder {
             suspects: suspects::Suspects::default(),
             trusting: false,
             settling: Settling::default(),
-            local_burst: None,
-            remote_bursts: BTreeMap::new(),
-            preludes: BTreeMap::new(),
             declines: false,
-            scrub: Scrub::default(),
-            damaged_files: DamagedFiles::new(),
             moves: Moves::default(),
             limit_reached: false,
             overrun: false,
@@ -291,17 +297,17 @@ impl Folder {
             sought: 0,
             join_at: Time(0),
             wants: Wants::default(),
-            jobs: BTreeMap::new(),
+            restores: Restores::default(),
             upkeep: Upkeep::new(now),
             removals: Removals::default(),
-            replicas: replicas::Replicas::default(),
+            replicas: Replicas::default(),
         };
         folder.follow_removals(now);
         folder
     }
 
-    fn is_active(&self) -> bool {
-        matches!(self.phase, Phase::Starting | Phase::Running)
+    pub fn view(&self) -> FolderView<'_> {
+        view!(self)
     }
 
     /// Whether entries are exchanged. A new folder sends its files while they are being read, which may take hours.
@@ -318,7 +324,7 @@ impl Folder {
         self.review_bursts(true, turn);
         self.part_from_all(why, turn);
         self.halt_replicas(turn);
-        let jobs = std::mem::take(&mut self.jobs).into_keys();
+        let jobs = std::mem::take(&mut self.restores).numbers().into_iter();
         for job in jobs.chain(self.after_scan.drain(..).map(|after| after.job)) {
             turn.answer(job, Err(Refusal::NotRunning));
         }
@@ -327,34 +333,9 @@ impl Folder {
             self.drop_want(&path, turn);
         }
         self.schedule = Schedule::new(turn.now);
-        self.scrub = Scrub::default();
+        self.damage.abandon_step();
         if why != Absence::Left {
             self.save_state_now(turn);
-        }
-    }
-
-    /// Handles a request of the user.
-    pub fn command(&mut self, job: u64, command: Command, turn: &mut Turn) {
-        if self.jobs.len() + self.after_scan.len() >= COMMANDS_MAX {
-            return turn.answer(job, Err(Refusal::TooMany));
-        }
-        match command {
-            Command::Dismiss => {
-                let dismissed = self.dismiss_everywhere(|_| true, turn)
-                    + self.dismiss_repairs(turn)
-                    + self.accept_late_changes(turn);
-                let dismissed = self.dismiss_incidents(dismissed);
-                turn.answer(job, Ok(Answer::Done(dismissed)));
-            }
-            _ if !self.is_active() => turn.answer(job, Err(Refusal::NotRunning)),
-            Command::Confirm if self.receive_only => turn.answer(job, Err(Refusal::ReceiveOnly)),
-            Command::Replica(id, command) => self.command_replica(job, &id, command, turn),
-            Command::Versions(path) => self.begin_job(job, path, None, turn),
-            Command::Restore(path, options) => self.begin_job(job, path, Some(options), turn),
-            Command::Rescan { .. } | Command::Confirm | Command::Revert => {
-                self.replicas.hurry();
-                self.scan_for(job, command, turn)
-            }
         }
     }
 
@@ -393,8 +374,6 @@ impl Folder {
             Phase::Stopped { probe_at, .. } => *probe_at,
             Phase::Starting => self.schedule.next_wake(),
             Phase::Running => {
-                let bursts = self.bursts().map(Burst::review_at);
-                let jobs = self.jobs.values().filter_map(Job::next_wake);
                 // These wait for a scan once their time has come.
                 let waiting = self
                     .suspect_until
@@ -406,10 +385,12 @@ impl Folder {
                     self.wants.next_retry(now),
                     self.moves.next_wake(now),
                     self.upkeep.next_wake(),
-                    self.next_scrub(now),
-                    self.next_for_replicas(now),
+                    self.alerts.next_review(),
+                    self.damage.next_wake(now),
+                    self.restores.next_wake(),
+                    self.replicas.next_wake(now),
                 ];
-                others.into_iter().flatten().chain(bursts).chain(jobs).chain(waiting).min()
+                others.into_iter().flatten().chain(waiting).min()
             }
         };
         let talk = self.is_talking().then(|| {
@@ -417,12 +398,6 @@ impl Folder {
             members.chain(self.next_contact(now)).fold(self.join_at, Time::min)
         });
         [own, talk, self.save_at, self.removals.review_at].into_iter().flatten().min()
-    }
-
-    fn is_ignored(&self, path: &str, directory: bool) -> bool {
-        self.conditions
-            .as_ref()
-            .is_some_and(|conditions| conditions.filter.ignores(path, directory))
     }
 
     /// Saves a row and puts it into the index.
@@ -445,12 +420,12 @@ impl Folder {
     }
 
     /// Puts a row into the index. If its entry is new, all members except those in `but` are told.
-    fn set(&mut self, path: &FolderPath, row: Row, but: &[NodeId], now: Time) {
+    fn set(&mut self, path: &FolderPath, row: Row, but: &[Holder], now: Time) {
         if row.is_shared() && self.index.get(path).is_none_or(|old| old.entry != row.entry) {
             for (id, member) in &mut self.members {
                 member.contested.remove(path);
                 member.refused.remove(path);
-                if !but.contains(id) || member.has_forgotten() {
+                if !but.contains(&Holder::Member(*id)) || member.has_forgotten() {
                     member.tell(path.clone(), &row.entry.kind);
                 }
             }
@@ -459,7 +434,11 @@ impl Folder {
                 contact.failing = contact.failing.saturating_sub(usize::from(was_listed));
             }
             // A member of version 0.2.0 does not open links for its changes.
-            if but.iter().any(|id| self.members.get(id).is_some_and(|member| member.modern)) {
+            if but
+                .iter()
+                .filter_map(|id| self.members.get(&id.member()?))
+                .any(|member| member.modern)
+            {
                 self.news.other = true;
             } else {
                 self.news.own = true;
@@ -484,22 +463,22 @@ impl Folder {
     fn save_state_now(&mut self, turn: &mut Turn) {
         self.record_members(turn);
         self.record_removals();
-        self.record_replicas();
+        let memos = self.replicas.memos(&self.view());
+        self.state.replicas.extend(memos);
         self.state.digest = self.index.digest();
         self.save_at = None;
         self.saved_at = Some(turn.now);
-        turn.out.push(Effect::SaveState { folder: self.id, state: Box::new(self.state.clone()) });
-    }
-
-    fn warn(&self, problem: FolderProblem, turn: &mut Turn) {
-        turn.out.push(Effect::Warn { folder: self.id, problem });
+        let mut state = Box::new(self.state.clone());
+        self.alerts.save_to(&mut state);
+        self.damage.save_to(&mut state);
+        turn.out.push(Effect::SaveState { folder: self.id, state });
     }
 
     /// Whether the index has room for another path. If not, the status says so.
     fn has_room(&mut self, turn: &mut Turn) -> bool {
         let full = self.index.len() + self.wants.len() >= PATHS_MAX;
         if full && !std::mem::replace(&mut self.limit_reached, true) {
-            self.warn(FolderProblem::LimitReached, turn);
+            self.view().warn(FolderProblem::LimitReached, turn);
         }
         !full
     }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::wants::{Origin, Stage};
-use super::{Folder, Turn};
+use super::{Folder, Turn, view};
 use crate::folders::burst::Burst;
 use crate::folders::entry::{Entry, Kind};
 use crate::folders::event::RowUpdate;
@@ -111,7 +111,9 @@ impl Folder {
     }
 
     fn note_local_change(&mut self, path: &str, old: &Entry, new: &Seen, turn: &Turn) {
-        if self.count_local_change(path, old, new, turn)
+        if !self.receive_only
+            && !self.is_doubted(path)
+            && self.alerts.count_local(path, old, new, &view!(self), turn)
             && (!new.kind.has_content() || self.is_mass_rewrite())
         {
             self.settling.mass = true;
@@ -120,20 +122,20 @@ impl Folder {
     }
 
     fn is_mass_rewrite(&self) -> bool {
-        self.local_burst.as_ref().is_some_and(Burst::is_mass_rewrite)
+        self.alerts.local.as_ref().is_some_and(Burst::is_mass_rewrite)
     }
 
     /// Lets changes settle again that an earlier run did not get to publish.
     pub(super) fn resume_settling(&mut self, turn: &mut Turn) {
         for path in self.index.strays().clone() {
-            let Some(row) = self.index.get(&path).filter(|_| !self.is_damaged(&path)) else {
+            let Some(row) = self.index.get(&path).filter(|_| !self.damage.has(&path)) else {
                 continue;
             };
             self.note_local_change(&path, &row.entry, &row.seen(), turn);
             self.settling.extend(&path, (&row.entry, row.kind()), turn);
         }
         // The files that took the place of these were not counted. A recorder would seem to delete more than it adds.
-        self.local_burst.iter_mut().for_each(Burst::forget_series);
+        self.alerts.local.iter_mut().for_each(Burst::forget_series);
     }
 
     /// The disk reports what is at a path.
@@ -155,7 +157,7 @@ impl Folder {
         if row.as_ref().map_or(!seen.kind.is_live(), |row| is_unchanged(row, &seen)) {
             return row.map_or((), |row| self.found_unchanged(&path, row, stamp, ripe, turn));
         }
-        if self.is_ignored(&path, seen.kind == Kind::Directory) {
+        if self.view().is_ignored(&path, seen.kind == Kind::Directory) {
             return row.map_or((), |_| self.park(&path, turn));
         }
         if let Some(row) = &row
@@ -173,7 +175,7 @@ impl Folder {
             return [file, path].iter().for_each(|path| self.look(path, turn));
         }
         // A damaged file that is renamed is published with its sound content, and is repaired under its new name.
-        let damaged = self.known_damage(&seen);
+        let damaged = self.damage.recognize(&seen);
         let meant = damaged.as_ref().map_or(&seen, |(sound, _)| sound);
         let decision = match &row {
             None => self.decide_new(meant, parked, turn),
@@ -241,7 +243,7 @@ impl Folder {
             // Deleted content has come back while the folder was left. It is no leftover, but may be from a backup.
             Some(entry)
                 if self.state.adopting
-                    && self.state.health.indexed_until_ms == Health::UNTIL_LEFT
+                    && self.damage.indexed_until_ms() == Health::UNTIL_LEFT
                     && entry.version.supersedes(&seen.kind) =>
             {
                 Decision::Publish(turn.successor(None, seen.clone()))
@@ -284,7 +286,7 @@ impl Folder {
         let rewritten = old.kind.has_content() && !old.kind.is_like(&seen.kind);
         if rewritten && self.settling.mass && self.is_mass_rewrite()
             || is_step_back(old, seen)
-            || self.awaits_git(path, old, seen)
+            || self.alerts.awaits_git(path, old, seen, &view!(self))
         {
             return Decision::Withhold;
         }
@@ -314,7 +316,7 @@ impl Folder {
                     .push(path.clone());
             }
             // Neither a recorder nor a file that is saved again and again must keep other changes from settling.
-            let is_rotated = self.local_burst.as_ref().is_some_and(|burst| burst.is_rotated(path));
+            let is_rotated = self.alerts.local.as_ref().is_some_and(|burst| burst.is_rotated(path));
             if deleted && is_rotated {
                 self.settling.rotated.push(path.clone());
             }
@@ -329,7 +331,7 @@ impl Folder {
     /// A new file has appeared. If a recorder has made it, its directory is not being removed, so the recorder's deletions
     /// need not wait for others to end.
     fn ripen_rotated(&mut self, new: &str, turn: &Turn) {
-        if !self.local_burst.as_ref().is_some_and(|burst| burst.is_rotated(new)) {
+        if !self.alerts.local.as_ref().is_some_and(|burst| burst.is_rotated(new)) {
             return;
         }
         let is_beside = |old: &mut FolderPath| above(old).next() == above(new).next();
@@ -386,7 +388,7 @@ impl Folder {
         self.receive_only
             || self.state.awaiting_confirmation
             || self.is_doubted(path)
-            || self.is_damaged(path)
+            || self.damage.has(path)
     }
 
     /// Whether an edit at this path is about to be published. A member's change is compared with it only afterwards.
@@ -414,7 +416,7 @@ impl Folder {
         }
         self.settling = Settling { warned: self.settling.warned, ..Settling::default() };
         if self.confirm_deletes
-            && self.local_burst.as_ref().is_some_and(Burst::is_alarming)
+            && self.alerts.local.as_ref().is_some_and(Burst::is_alarming)
             && !self.index.strays().is_empty()
         {
             self.state.awaiting_confirmation = true;
@@ -432,7 +434,7 @@ impl Folder {
         let mut holds = self.holds();
         holds.retain(|hold| hold.reason != HoldReason::Damaged);
         if !std::mem::replace(&mut self.settling.warned, !holds.is_empty()) && !holds.is_empty() {
-            self.warn(FolderProblem::Held(holds, 0), turn);
+            self.view().warn(FolderProblem::Held(holds, 0), turn);
         }
     }
 
@@ -462,18 +464,18 @@ impl Folder {
             .filter(holding)
             .cloned()
             .chain((undecided && self.state.awaiting_confirmation).then_some(mass))
-            .chain(self.damage_holds())
+            .chain(self.damage.holds())
             .collect()
     }
 
     /// Publishes all held changes. Returns their number.
     pub(super) fn confirm(&mut self, turn: &mut Turn) -> u64 {
         let others_are_held =
-            self.index.strays().iter().any(|path| self.is_held(path) && !self.is_damaged(path));
+            self.index.strays().iter().any(|path| self.is_held(path) && !self.damage.has(path));
         let mut count = 0;
         for path in self.index.strays().clone() {
             // Confirming other changes must not spread damage.
-            if self.wants.is_applying(&path) || self.is_damaged(&path) && others_are_held {
+            if self.wants.is_applying(&path) || self.damage.has(&path) && others_are_held {
                 continue;
             }
             if self.is_reverting(&path) {
@@ -513,7 +515,7 @@ impl Folder {
     fn end_hold(&mut self, turn: &Turn) {
         if self.index.strays().iter().all(|path| self.is_held(path)) {
             self.settling = Settling::default();
-            self.local_burst = None;
+            self.alerts.local = None;
         }
         self.suspect_until = self.suspect_until.map(|_| turn.now);
         self.trusting = false;

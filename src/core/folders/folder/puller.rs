@@ -3,11 +3,12 @@
 use std::cmp::Ordering;
 
 use super::wants::{Origin, SMALL_BYTES, Stage, Want};
-use super::{Folder, Turn};
+use super::{Folder, Turn, view};
 
 use crate::folders::entry::{Entry, Kind, Verdict};
 use crate::folders::event::{Apply, Effect, Obstacle};
 use crate::folders::history::Fate;
+use crate::folders::holder::Holder;
 use crate::folders::index::{FolderPath, Row, Seen, Stamp, is_within};
 use crate::folders::member::Priority;
 use crate::folders::status::HoldReason;
@@ -22,35 +23,24 @@ const ATTEMPTS_MAX: u8 = 40;
 const EDIT_PENDING: &str = "its local change is about to be published";
 
 impl Folder {
-    /// How a member's entry compares with the index.
-    pub(super) fn judge(&self, path: &str, entry: &Entry) -> Verdict {
-        let Some(row) = self.index.get(path) else { return Verdict::Take { conflict: false } };
-        let is_concurrent = || row.entry.version.partial_cmp(&entry.version).is_none();
-        match row.entry.judge(entry) {
-            // A change that nobody takes must not keep the members' version out.
-            Verdict::Keep if self.may_be_ignored(&row.entry) && is_concurrent() => {
-                Verdict::Take { conflict: true }
-            }
-            verdict => verdict,
-        }
-    }
-
     /// Handles an entry that a member has sent.
-    pub(super) fn offered(&mut self, peer: &NodeId, path: &str, entry: Entry, turn: &mut Turn) {
+    pub(super) fn offered(&mut self, peer: &Holder, path: &str, entry: Entry, turn: &mut Turn) {
         if !entry.is_valid() || check_path(path).is_err() {
             return;
         }
-        if self.is_ignored(path, entry.kind == Kind::Directory) {
+        if self.view().is_ignored(path, entry.kind == Kind::Directory) {
             self.declines |= entry.kind.has_content();
             return;
         }
         let path: FolderPath = path.into();
-        self.note_contest(peer, &path, &entry);
+        let member = peer.member();
+        member.iter().for_each(|id| self.note_contest(id, &path, &entry));
         self.note_edited_move(&path, &entry);
-        let verdict = self.judge(&path, &entry);
+        let verdict = self.view().judge(&path, &entry);
         // This holds even if the entry is wanted, because the index may have overtaken the want.
         if verdict == Verdict::Keep
-            && let Some((member, row)) = self.members.get_mut(peer).zip(self.index.get(&path))
+            && let Some(member) = member.and_then(|id| self.members.get_mut(&id))
+            && let Some(row) = self.index.get(&path)
         {
             member.tell(path.clone(), &row.entry.kind);
         }
@@ -60,9 +50,9 @@ impl Folder {
         match verdict {
             Verdict::Same | Verdict::Keep => {}
             // New entries from a member that can only read are ignored.
-            Verdict::Take { .. } if !self.vouches(peer) => {
-                let restricted = self.role(peer) < FolderRole::Write;
-                if let Some(member) = self.members.get_mut(peer).filter(|_| restricted) {
+            Verdict::Take { .. } if !self.view().vouches(peer, &self.replicas) => {
+                let restricted = member.filter(|id| self.view().role(id) < FolderRole::Write);
+                if let Some(member) = restricted.and_then(|id| self.members.get_mut(&id)) {
                     member.refuse(path);
                 }
             }
@@ -70,24 +60,19 @@ impl Folder {
                 self.drop_want(&path, turn);
 
                 if self.index.get(&path).is_some()
-                    || !self.is_collected(&entry) && self.has_room(turn)
+                    || !self.view().is_collected(&entry) && self.has_room(turn)
                 {
-                    self.count_remote_change(&path, &entry, turn);
+                    self.alerts.count_remote(&path, &entry, &view!(self), turn);
                     if !entry.kind.is_live()
                         && self.index.get(&path).is_some_and(|row| row.kind().is_live())
                     {
-                        self.upkeep.deleted_by(peer, &path);
+                        self.upkeep.deleted_by(&peer.device(), &path);
                     }
                     self.note_move(&path, &entry, turn.now);
                     self.wants.insert(path, entry, vec![*peer], Origin::Remote);
                 }
             }
         }
-    }
-
-    /// Whether an entry is a deletion that this node has forgotten.
-    pub(super) fn is_collected(&self, entry: &Entry) -> bool {
-        !entry.kind.is_live() && Some(entry.modified_ns) <= self.state.horizon_ns
     }
 
     /// Lets the want of an entry that came almost alone go ahead of a large transfer. New large files do not.
@@ -116,11 +101,11 @@ impl Folder {
     fn gives_way(
         &mut self,
         path: &FolderPath,
-        peer: &NodeId,
+        peer: &Holder,
         entry: &Entry,
         turn: &mut Turn,
     ) -> bool {
-        let writes = self.vouches(peer);
+        let writes = self.view().vouches(peer, &self.replicas);
         let fixed = self.wants.is_fixed(path);
         let Some(want) = self.wants.get_mut(path) else { return true };
         if want.entry == *entry {
@@ -141,7 +126,7 @@ impl Folder {
         if want.remove_holder(peer) && want.holders.is_empty() && want.origin == Origin::Remote {
             self.drop_want(path, turn);
             // Entries that gave way to the want must come again, unless a new want takes its place.
-            if !better || !matches!(self.judge(path, entry), Verdict::Take { .. }) {
+            if !better || !matches!(self.view().judge(path, entry), Verdict::Take { .. }) {
                 self.recheck(turn);
             }
             return true;
@@ -173,7 +158,7 @@ impl Folder {
         let Some(want) = self.wants.get(path) else { return };
         match want.origin {
             Origin::Restore(_) if want.failures >= 1 => {
-                self.fail_job_item(path, why, turn);
+                self.end_restore_of(path, Err(why), turn);
                 self.drop_want(path, turn);
             }
             // The holders may ignore the path by now. If not, they offer it again.
@@ -196,7 +181,7 @@ impl Folder {
     pub(super) fn pull(&mut self, turn: &mut Turn) {
         for (path, entries) in self.wants.take_deferred() {
             for (peer, entry) in entries {
-                if self.members.contains_key(&peer) {
+                if peer.member().is_some_and(|id| self.members.contains_key(&id)) {
                     self.offered(&peer, &path, entry, turn);
                 }
             }
@@ -237,7 +222,7 @@ impl Folder {
         let kind = want.entry.kind.clone();
         let remote = want.origin == Origin::Remote;
         let reverts = want.origin == Origin::Revert;
-        let export = self.export_of(path).is_some();
+        let export = self.restores.export_of(path, &self.wants).is_some();
         if !export {
             if self
                 .doubts()
@@ -295,7 +280,7 @@ impl Folder {
         let deleted_ms = u64::try_from(entry.modified_ns / 1_000_000).unwrap_or(u64::MAX);
         *origin == Origin::Remote
             && !entry.kind.is_live()
-            && deleted_ms < self.state.health.indexed_until_ms
+            && deleted_ms < self.damage.indexed_until_ms()
             && entry.by == *turn.label
             && !self.receive_only
             && row.stray.is_none()
@@ -314,7 +299,7 @@ impl Folder {
     /// Whether the index has overtaken the want of a path.
     fn is_obsolete(&self, path: &str) -> bool {
         self.wants.get(path).is_none_or(|want| match want.origin {
-            Origin::Remote => !matches!(self.judge(path, &want.entry), Verdict::Take { .. }),
+            Origin::Remote => !matches!(self.view().judge(path, &want.entry), Verdict::Take { .. }),
             Origin::Revert => self
                 .index
                 .get(path)
@@ -356,7 +341,7 @@ impl Folder {
         }
         let old = self.index.get(path);
         let old = old.as_ref();
-        let export = self.export_of(path);
+        let export = self.restores.export_of(path, &self.wants);
         let row = match (&want.origin, old) {
             (Origin::Restore(_), _) => self.restored_row(old, Seen::of(&want.entry), turn),
             // This node keeps and shares the file that lost the conflict. The joined version tells this to other
@@ -412,7 +397,7 @@ impl Folder {
         let look = *look;
         let Apply { row, keep, old, export, moved_from, .. } = *change.clone();
         if export.is_some() {
-            self.finish_job_item(path, false, turn);
+            self.end_restore_of(path, Ok(false), turn);
             self.drop_want(path, turn);
         } else {
             if !row.kind().is_live() {
@@ -443,7 +428,7 @@ impl Folder {
             self.save_row(beside, &row, turn);
         }
         self.set(beside, row, &[], turn.now);
-        if self.is_ignored(beside, false) {
+        if self.view().is_ignored(beside, false) {
             self.park(beside, turn);
         }
     }
@@ -451,16 +436,16 @@ impl Folder {
     /// Ends a want, because the wanted state is on the disk. `row`: the new row of the path.
     fn done(&mut self, path: &FolderPath, row: Row, turn: &mut Turn) {
         let replaced = self.index.get(path).is_some_and(|old| old.kind().has_content());
-        self.finish_job_item(path, replaced, turn);
+        self.end_restore_of(path, Ok(replaced), turn);
         let Some(want) = self.wants.remove(path) else { return };
         // The holders wait to hear that a change which they ignore is gone.
-        let yields = self.index.get(path).is_some_and(|old| self.may_be_ignored(&old.entry));
+        let yields = self.index.get(path).is_some_and(|old| self.view().may_be_ignored(&old.entry));
         let holders = if want.entry == row.entry && !yields { want.holders } else { Vec::new() };
         self.end_damage(path, true, turn);
         let directory = *row.kind() == Kind::Directory;
         self.set(path, row, &holders, turn.now);
         // The rules may have changed while the disk made the change.
-        if self.is_ignored(path, directory) {
+        if self.view().is_ignored(path, directory) {
             self.park(path, turn);
         }
     }
@@ -493,7 +478,7 @@ impl Folder {
             }
         }
         let directory = self.wants.get(path).is_some_and(|want| want.entry.kind == Kind::Directory);
-        if self.is_ignored(path, directory) {
+        if self.view().is_ignored(path, directory) {
             self.park_ignored(turn);
         }
     }
@@ -527,15 +512,15 @@ impl Folder {
                 return (None, Fate::Discarded);
             }
             Origin::Revert | Origin::Restore(_) | Origin::Date => false,
-            Origin::Remote if self.is_damaged(path) => false,
+            Origin::Remote if self.damage.has(path) => false,
             Origin::Aside => true,
             Origin::Remote if old.stray.is_some() => true,
             Origin::Remote => {
-                (!self.receive_only || self.may_be_ignored(&old.entry))
-                    && self.judge(path, &want.entry) == Verdict::Take { conflict: true }
+                (!self.receive_only || self.view().may_be_ignored(&old.entry))
+                    && self.view().judge(path, &want.entry) == Verdict::Take { conflict: true }
             }
         };
-        match (lost && differs).then(|| self.place_beside(path, &old, turn)) {
+        match (lost && differs).then(|| self.view().place_beside(path, &old, turn)) {
             // The history must show that nothing is at the path afterwards.
             Some((Some(keep), _)) if !new.kind().is_live() => (Some(keep), Fate::Moved),
             Some((None, _)) if !new.kind().is_live() => (None, Fate::Deleted),

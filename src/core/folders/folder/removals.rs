@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{Folder, Turn};
+use super::{Folder, FolderView, Turn};
 use crate::folders::event::Effect;
 use crate::folders::frame::FolderFrame;
 use crate::folders::index::{FolderPath, Row, is_within};
@@ -41,6 +41,64 @@ impl Removals {
     }
 }
 
+impl<'a> FolderView<'a> {
+    fn record_of(self, removed: &Removed) -> Option<&'a RemovalRecord> {
+        self.state.removals.get(&removed.node).filter(|known| known.at_ms == removed.removal.at_ms)
+    }
+
+    /// The removed node that has left a row as it is, after its removal.
+    pub(super) fn late_author(&self, row: &Row) -> Option<NodeId> {
+        let is_author = |removed: &&Removed| {
+            let record = self.record_of(removed);
+            record.is_some_and(|known| removed.has_made(&row.entry, &known.accepted, self.access))
+        };
+        let author = self.removals.nodes.iter().find(is_author);
+        author.filter(|_| row.stray.is_none()).map(|removed| removed.node)
+    }
+
+    /// The changes at and below a path that an undo concerns.
+    pub(super) fn late_changes(self, scope: &'a str) -> impl Iterator<Item = LateChange<'a>> {
+        self.removals.nodes.iter().flat_map(move |removed| {
+            let paths = self.removals.paths.get(&removed.node).into_iter().flat_map(BTreeMap::keys);
+            paths.filter(move |path| is_within(path, scope)).filter_map(move |path| {
+                let row = self.index.get(path)?;
+                let late = removed.unaccepted(&row.entry, &self.record_of(removed)?.accepted);
+                let has_past = row.entry.version.authors() > late;
+                Some(LateChange { path, row, removed, has_past })
+            })
+        })
+    }
+
+    /// The removed nodes with late changes that a row descends from, or is.
+    fn late_ancestors(&self, row: &Row) -> impl Iterator<Item = &Removed> {
+        self.removals.nodes.iter().filter(move |removed| {
+            let record = self.record_of(removed);
+            record.is_some_and(|known| removed.unaccepted(&row.entry, &known.accepted) > 0)
+        })
+    }
+
+    /// Whether any path at or below this one has had a late change.
+    pub(super) fn has_had_late_changes(&self, scope: &str) -> bool {
+        let mut rows = self.index.starting_with(scope).filter(|(path, _)| is_within(path, scope));
+        rows.any(|(_, row)| self.late_ancestors(&row).next().is_some())
+    }
+
+    /// The files in a catalog that a member has edited on top of a late change.
+    pub(super) fn edited_late_changes(
+        self,
+        catalog: &'a Catalog,
+    ) -> impl Iterator<Item = &'a FolderPath> {
+        catalog.paths.iter().filter_map(move |(path, versions)| {
+            let row = self.index.get(path).filter(|row| self.late_author(row).is_none())?;
+            let mut ancestors = self.late_ancestors(&row);
+            let current = row.seen().kind;
+            ancestors
+                .any(|removed| is_edit_of_late_change(&current, versions, removed))
+                .then_some(path)
+        })
+    }
+}
+
 impl Folder {
     /// Takes the removals from the member list.
     pub(super) fn follow_removals(&mut self, now: Time) {
@@ -50,10 +108,6 @@ impl Folder {
             self.removals.review_at = Some(now);
             self.find_late_changes();
         }
-    }
-
-    fn record_of(&self, removed: &Removed) -> Option<&RemovalRecord> {
-        self.state.removals.get(&removed.node).filter(|known| known.at_ms == removed.removal.at_ms)
     }
 
     fn removed(&self, node: &NodeId, at_ms: u64) -> Option<&Removed> {
@@ -68,7 +122,7 @@ impl Folder {
             return;
         }
         for removed in &self.removals.nodes {
-            let is_reviewed = self.record_of(removed).is_some_and(|record| record.reviewed);
+            let is_reviewed = self.view().record_of(removed).is_some_and(|record| record.reviewed);
             if !is_reviewed && self.state.tracked_since_ms <= removed.removal.at_ms {
                 turn.out.push(Effect::Review { folder: self.id, removed: removed.clone() });
             }
@@ -98,11 +152,12 @@ impl Folder {
         turn: &mut Turn,
     ) {
         let Some(removed) = self.removed(&node, at_ms).cloned() else { return };
-        if !self.members.contains_key(&peer) || !self.may_write(&peer) {
+        if !self.members.contains_key(&peer) || !self.view().may_write(&peer) {
             return;
         }
         let is_news = self.accept(node, at_ms, theirs, turn);
-        if !is_news && self.record_of(&removed).is_some_and(|ours| ours.accepted != *theirs) {
+        if !is_news && self.view().record_of(&removed).is_some_and(|ours| ours.accepted != *theirs)
+        {
             self.tell_accepted(peer, &removed, turn);
         }
     }
@@ -110,7 +165,7 @@ impl Folder {
     /// Adds to the accepted changes of a node. If that changes anything, tells the members and returns true.
     fn accept(&mut self, node: NodeId, at_ms: u64, more: &Accepted, turn: &mut Turn) -> bool {
         let Some(removed) = self.removed(&node, at_ms).cloned() else { return false };
-        let is_new = self.record_of(&removed).is_none();
+        let is_new = self.view().record_of(&removed).is_none();
         if is_new {
             let nodes = &self.removals.nodes;
             self.state.removals.retain(|id, _| nodes.iter().any(|removed| removed.node == *id));
@@ -140,7 +195,7 @@ impl Folder {
 
     fn tell_accepted(&self, peer: NodeId, removed: &Removed, turn: &mut Turn) {
         let understands = turn.peers.get(&peer).is_some_and(|peer| peer.removals);
-        if let Some(record) = self.record_of(removed).filter(|_| understands) {
+        if let Some(record) = self.view().record_of(removed).filter(|_| understands) {
             let frame = FolderFrame::Accepted {
                 folder: self.id,
                 node: removed.node,
@@ -151,21 +206,11 @@ impl Folder {
         }
     }
 
-    /// The removed node that has left a row as it is, after its removal.
-    pub(super) fn late_author(&self, row: &Row) -> Option<NodeId> {
-        let is_author = |removed: &&Removed| {
-            let record = self.record_of(removed);
-            record.is_some_and(|known| removed.has_made(&row.entry, &known.accepted, &self.access))
-        };
-        let author = self.removals.nodes.iter().find(is_author);
-        author.filter(|_| row.stray.is_none()).map(|removed| removed.node)
-    }
-
     fn find_late_changes(&mut self) {
         let mut paths: BTreeMap<NodeId, BTreeMap<FolderPath, bool>> = BTreeMap::new();
-        if self.removals.nodes.iter().any(|removed| self.record_of(removed).is_some()) {
+        if self.removals.nodes.iter().any(|removed| self.view().record_of(removed).is_some()) {
             for (path, row) in self.index.iter() {
-                if let Some(node) = self.late_author(&row) {
+                if let Some(node) = self.view().late_author(&row) {
                     paths.entry(node).or_default().insert(path, row.kind().is_live());
                 }
             }
@@ -177,7 +222,7 @@ impl Folder {
     pub(super) fn note_author(&mut self, path: &FolderPath, row: &Row) {
         let mut ended = BTreeSet::from_iter(self.removals.paths.keys().copied());
         self.removals.forget(path);
-        if let Some(node) = self.late_author(row) {
+        if let Some(node) = self.view().late_author(row) {
             self.removals.paths.entry(node).or_default().insert(path.clone(), row.kind().is_live());
         }
         ended.retain(|node| !self.removals.paths.contains_key(node));
@@ -189,51 +234,6 @@ impl Folder {
         for (node, record) in &mut self.state.removals {
             record.reported = self.removals.paths.contains_key(node);
         }
-    }
-
-    /// The changes at and below a path that an undo concerns.
-    pub(super) fn late_changes<'a>(
-        &'a self,
-        scope: &'a str,
-    ) -> impl Iterator<Item = LateChange<'a>> {
-        self.removals.nodes.iter().flat_map(move |removed| {
-            let paths = self.removals.paths.get(&removed.node).into_iter().flat_map(BTreeMap::keys);
-            paths.filter(move |path| is_within(path, scope)).filter_map(move |path| {
-                let row = self.index.get(path)?;
-                let late = removed.unaccepted(&row.entry, &self.record_of(removed)?.accepted);
-                let has_past = row.entry.version.authors() > late;
-                Some(LateChange { path, row, removed, has_past })
-            })
-        })
-    }
-
-    /// The removed nodes with late changes that a row descends from, or is.
-    fn late_ancestors(&self, row: &Row) -> impl Iterator<Item = &Removed> {
-        self.removals.nodes.iter().filter(move |removed| {
-            let record = self.record_of(removed);
-            record.is_some_and(|known| removed.unaccepted(&row.entry, &known.accepted) > 0)
-        })
-    }
-
-    /// Whether any path at or below this one has had a late change.
-    pub(super) fn has_had_late_changes(&self, scope: &str) -> bool {
-        let mut rows = self.index.starting_with(scope).filter(|(path, _)| is_within(path, scope));
-        rows.any(|(_, row)| self.late_ancestors(&row).next().is_some())
-    }
-
-    /// The files in a catalog that a member has edited on top of a late change.
-    pub(super) fn edited_late_changes<'a>(
-        &self,
-        catalog: &'a Catalog,
-    ) -> impl Iterator<Item = &'a FolderPath> {
-        catalog.paths.iter().filter_map(move |(path, versions)| {
-            let row = self.index.get(path).filter(|row| self.late_author(row).is_none())?;
-            let mut ancestors = self.late_ancestors(&row);
-            let current = row.seen().kind;
-            ancestors
-                .any(|removed| is_edit_of_late_change(&current, versions, removed))
-                .then_some(path)
-        })
     }
 
     /// Publishes these paths as they are, which ends their report on all members.
@@ -254,17 +254,14 @@ impl Folder {
                     && self.access.member_named(&change.by).is_none()
                     && change.before_ms >= removed.removal.at_ms
             };
-            self.remote_bursts.retain(|_, burst| !is_late(burst.change()));
-            for change in &mut self.state.mass_changes {
-                change.dismissed |= is_late(change);
-            }
+            self.alerts.discard(is_late);
         }
     }
 
     /// Accepts all reported changes. Returns the number of reports.
     pub(super) fn accept_late_changes(&mut self, turn: &mut Turn) -> u64 {
         let mut all: BTreeMap<(NodeId, u64), Accepted> = BTreeMap::new();
-        for LateChange { row, removed, .. } in self.late_changes("") {
+        for LateChange { row, removed, .. } in self.view().late_changes("") {
             let accepted = all.entry((removed.node, removed.removal.at_ms)).or_default();
             accepted.extend(row.entry.version.counters_of(&removed.node));
         }

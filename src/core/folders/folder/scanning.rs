@@ -3,17 +3,22 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::damage::Finding;
 use super::suspects::Unread;
+use super::wants::Origin;
 use super::wants::Stage;
 use super::{Folder, Phase, Turn};
 use crate::folders::contact::Urgency;
 use crate::folders::entry::Kind;
 use crate::folders::event::{Answer, Command, Effect, RowUpdate};
 use crate::folders::frame::Absence;
+use crate::folders::index::Stamp;
 use crate::folders::index::{FolderPath, Row, Seen, is_within};
 use crate::folders::problem::FolderProblem;
+use crate::folders::scan::Damage;
 use crate::folders::scan::{Conditions, Found, Notice, ScanReport, Scope};
 use crate::folders::status::{Hold, HoldReason, Stop};
+use crate::mesh::low_power::PowerMode;
 
 /// How often a stopped folder, or a missing file system, is checked.
 const PROBE_EVERY: Duration = Duration::from_secs(3);
@@ -32,7 +37,7 @@ pub(super) struct AfterScan {
 impl Folder {
     /// The system has reported changes.
     pub fn noticed(&mut self, paths: Vec<(FolderPath, Notice)>, rescan: bool, turn: &mut Turn) {
-        if !self.is_active() {
+        if !self.view().is_active() {
             return;
         }
         for (path, notice) in paths {
@@ -65,7 +70,7 @@ impl Folder {
         {
             turn.out.push(Effect::Scan { folder, scan: PROBE, scope: Scope::Probe });
         }
-        while self.is_active()
+        while self.view().is_active()
             && let Some(scope) = self.schedule.begin(*turn.numbers + 1, turn.now)
         {
             let scan = turn.next_number();
@@ -114,11 +119,14 @@ impl Folder {
         self.suspects.scanned(unread, |path| self.schedule.is_put_off(path));
         if full && self.phase == Phase::Starting {
             self.phase = Phase::Running;
-            self.resume_repairs(turn);
+            for path in self.damage.resume(&self.index) {
+                self.repair(&path, turn);
+            }
             self.resume_settling(turn);
         }
         if let Some(Scope::Scrub(paths)) = &scope {
-            self.scrubbed(paths, turn.now);
+            self.damage.end_step(paths, turn.now);
+            self.state_changed(turn.now);
         }
         if self.doubts().any(|doubt| doubt.reason == HoldReason::Unmounted) {
             self.schedule.poll_within(PROBE_EVERY, turn.now);
@@ -142,9 +150,9 @@ impl Folder {
 
     fn stop(&mut self, why: Stop, turn: &mut Turn) {
         if !matches!(&self.phase, Phase::Stopped { why: known, .. } if *known == why) {
-            self.warn(FolderProblem::Stopped(why.clone()), turn);
+            self.view().warn(FolderProblem::Stopped(why.clone()), turn);
         }
-        if self.is_active() {
+        if self.view().is_active() {
             self.halt(Absence::Stopped, turn);
         }
         self.phase = Phase::Stopped { why, probe_at: Some(turn.now + PROBE_EVERY) };
@@ -217,7 +225,7 @@ impl Folder {
 
     /// Follows new conditions. Returns whether they replace earlier ones.
     pub fn conditions(&mut self, new: Arc<Conditions>, turn: &mut Turn) -> bool {
-        if !self.is_active()
+        if !self.view().is_active()
             || self.conditions.as_ref().is_some_and(|known| known.epoch >= new.epoch)
         {
             return false;
@@ -248,7 +256,8 @@ impl Folder {
     /// Takes ignored paths out of the index. From then on nothing that happens to them counts, and when they are
     /// included again, missing files are fetched.
     pub(super) fn park_ignored(&mut self, turn: &mut Turn) {
-        let is_ignored = |path: &str, kind: &Kind| self.is_ignored(path, *kind == Kind::Directory);
+        let is_ignored =
+            |path: &str, kind: &Kind| self.view().is_ignored(path, *kind == Kind::Directory);
         let wants = self
             .wants
             .iter()
@@ -259,7 +268,7 @@ impl Folder {
         });
         let rows: Vec<FolderPath> = rows.map(|(path, _)| path).collect();
         for path in &wants {
-            self.fail_job_item(path, "it is ignored", turn);
+            self.end_restore_of(path, Err("it is ignored"), turn);
             self.drop_want(path, turn);
         }
         for path in &rows {
@@ -275,6 +284,69 @@ impl Folder {
         self.end_damage(path, false, turn);
         for member in self.members.values_mut() {
             member.contested.remove(path);
+        }
+    }
+
+    /// Begins the next step of the scrub, if it is due and nothing else needs the disk.
+    pub(super) fn scrub(&mut self, turn: &mut Turn) {
+        if !self.damage.is_scrub_due(self.state.tracked_since_ms, turn.now, turn.unix_ms)
+            || turn.graph.node(turn.me).is_none_or(|me| PowerMode::of(&me.card) == PowerMode::Low)
+        {
+            return;
+        }
+        if self.wants.active() > 0 || self.schedule.is_surveying() {
+            return self.damage.postpone_scrub(turn.now);
+        }
+        let Some(paths) = self.damage.begin_step(&self.index, turn.now, turn.unix_ms) else {
+            return self.state_changed(turn.now);
+        };
+        let (scan, scope) = (turn.next_number(), Scope::Scrub(paths));
+        self.schedule.add(scan, scope.clone(), turn.now);
+        turn.out.push(Effect::Scan { folder: self.id, scan, scope });
+    }
+
+    /// Handles a path that differs from its row, if it is or stays damaged. Returns whether it does.
+    pub(super) fn holds_as_damaged(
+        &mut self,
+        path: &FolderPath,
+        row: &Row,
+        (seen, stamp): (&Seen, Option<Stamp>),
+        damage: Option<Damage>,
+        turn: &mut Turn,
+    ) -> bool {
+        let held = || Row { entry: row.entry.clone(), stamp, stray: Some(Box::new(seen.clone())) };
+        match self.damage.examine(path, row, seen, damage) {
+            Finding::Sound => {}
+            Finding::Damaged => {
+                // The row must not be saved without its mark, or the next run would publish it.
+                self.save_state_now(turn);
+                self.put(path, held(), turn);
+                self.view().warn(FolderProblem::Damaged(vec![path.to_string()]), turn);
+                self.repair(path, turn);
+            }
+            Finding::StillDamaged => self.put(path, held(), turn),
+            Finding::Changed => {
+                if self.is_reverting(path) {
+                    self.drop_want(path, turn);
+                }
+                self.end_damage(path, false, turn);
+            }
+        }
+        self.damage.has(path)
+    }
+
+    fn repair(&mut self, path: &FolderPath, turn: &mut Turn) {
+        let may_begin = self.damage.is_certain(path) && self.wants.get(path).is_none();
+        if let Some(row) = self.index.get(path).filter(|_| may_begin) {
+            self.wants.insert(path.clone(), row.entry, self.sources(), Origin::Revert);
+            self.replicas.refresh(None);
+            self.contact_all(Urgency::Change, turn.now);
+        }
+    }
+
+    pub(super) fn end_damage(&mut self, path: &str, is_repaired: bool, turn: &Turn) {
+        if self.damage.end(path, is_repaired, turn.unix_ms) {
+            self.state_changed(turn.now);
         }
     }
 }

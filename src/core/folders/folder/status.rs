@@ -1,7 +1,6 @@
 //! Describes a folder for people.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
 use super::{Folder, Phase};
 use crate::folders::contact::Standing;
@@ -17,8 +16,12 @@ const SORTED_MAX: usize = 20_000;
 
 impl Folder {
     pub fn row(&self, now: Time, unix_ms: u64) -> FolderRow {
-        let writers =
-            || self.members.iter().filter(|(id, _)| self.may_write(id)).map(|(_, member)| member);
+        let writers = || {
+            self.members
+                .iter()
+                .filter(|(id, _)| self.view().may_write(id))
+                .map(|(_, member)| member)
+        };
         let announced =
             writers().filter_map(|member| member.progress).map(|progress| progress.unsent).max();
         let holds = self.holds();
@@ -26,17 +29,18 @@ impl Folder {
         let (failing, troubles) = self.troubles();
         let troubles = troubles.into_iter().take(PATHS_SHOWN);
         let wanted = self.wanted_here()
-            + self.owed().max(self.owed_by_replicas()).max(announced.unwrap_or(0) as usize);
-        let members = self.member_ids().into_iter().map(|id| self.member_status(id, unix_ms));
-        let members = Vec::from_iter(members.chain(self.replica_statuses(unix_ms)));
+            + self.owed().max(self.replicas.owed()).max(announced.unwrap_or(0) as usize);
+        let members =
+            self.view().member_ids().into_iter().map(|id| self.member_status(id, unix_ms));
+        let members = Vec::from_iter(members.chain(self.replicas.statuses(&self.view(), unix_ms)));
         let online = members.iter().filter(|member| member.presence == Presence::Online);
         FolderRow {
             folder: self.id,
             scanned: self.phase == Phase::Running,
-            scanning: self.is_active()
+            scanning: self.view().is_active()
                 && (self.schedule.is_behind()
                     || settling
-                    || self.awaits_replicas()
+                    || self.replicas.are_awaited(&self.view())
                     || writers().any(|member| member.is_comparing(now))
                     || self.trusted_writers().any(|id| self.is_awaited(&id))),
             receive_only: self.receive_only,
@@ -60,10 +64,10 @@ impl Folder {
                 LocalChanges::default()
             },
             holds,
-            alerts: self.alerts(unix_ms).take(ALERTS_SHOWN).cloned().collect(),
-            repaired: self.repaired(unix_ms).cloned().collect(),
+            alerts: self.alerts.open(unix_ms).take(ALERTS_SHOWN).cloned().collect(),
+            repaired: self.damage.repaired(unix_ms).cloned().collect(),
             after_removal: self.after_removal(),
-            removed_replicas: self.removed_replicas(),
+            removed_replicas: self.replicas.removed(&self.view()),
             polling: self.schedule.polling,
             limit_reached: self.limit_reached,
             history: self.upkeep.usage,
@@ -89,11 +93,6 @@ impl Folder {
         LocalChanges { count: self.index.strays().len(), paths }
     }
 
-    /// All members that have not left and are not excluded, as far as this node knows.
-    pub(super) fn member_ids(&self) -> BTreeSet<NodeId> {
-        self.known().filter(|id| self.has_joined(id) && !self.is_excluded(id)).collect()
-    }
-
     pub(super) fn backlog_of(&self, id: &NodeId) -> Option<u64> {
         if let Some(member) = self.members.get(id) {
             return member.backlog();
@@ -113,7 +112,7 @@ impl Folder {
 
     /// The members that are syncing, linked or not.
     pub fn online(&self) -> impl Iterator<Item = NodeId> {
-        self.member_ids().into_iter().filter(|id| self.presence(id) == Presence::Online)
+        self.view().member_ids().into_iter().filter(|id| self.presence(id) == Presence::Online)
     }
 
     fn presence(&self, id: &NodeId) -> Presence {
@@ -124,8 +123,8 @@ impl Folder {
         let record = self.state.members.get(id);
         match contact.map(|contact| contact.standing) {
             Some(Standing::Absent) => record.map_or(Presence::Offline, |record| record.presence),
-            Some(Standing::Idle) if self.is_active() => Presence::Online,
-            Some(Standing::Unknown) if self.is_active() => Presence::Connecting,
+            Some(Standing::Idle) if self.view().is_active() => Presence::Online,
+            Some(Standing::Unknown) if self.view().is_active() => Presence::Connecting,
             _ => Presence::Offline,
         }
     }
@@ -139,7 +138,7 @@ impl Folder {
         MemberStatus {
             id,
             presence: self.presence(&id),
-            writer: self.may_write(&id),
+            writer: self.view().may_write(&id),
             last_contact_ms: member.map(|_| unix_ms).or(record
                 .map(|record| record.last_contact_ms)
                 .filter(|ms| *ms > 0)

@@ -133,9 +133,9 @@ impl Folder {
             self.prune(turn);
         }
         if !self.upkeep.tidying && self.upkeep.tidy_at <= turn.now {
-            match self.remote_bursts.values().find(|burst| burst.is_unreported()) {
+            match self.alerts.unrecorded_until() {
                 // The state before a mass change is protected only once the change is recorded.
-                Some(burst) => self.upkeep.tidy_at = burst.review_at().max(turn.now) + TIDY_AFTER,
+                Some(at) => self.upkeep.tidy_at = at.max(turn.now) + TIDY_AFTER,
                 None => self.tidy(turn),
             }
         }
@@ -224,8 +224,8 @@ impl Folder {
         // An excluded node sees no members, and they have confirmed nothing.
         self.own_role != FolderRole::Excluded
             && self.wants.len() == 0
-            && self.is_on_all_replicas()
-            && self.member_ids().iter().all(|id| self.backlog_of(id) == Some(0))
+            && self.replicas.have_everything(&self.view())
+            && self.view().member_ids().iter().all(|id| self.backlog_of(id) == Some(0))
     }
 
     /// Forgets the oldest deletions. All members have applied them, so none has the files.

@@ -8,11 +8,12 @@ use crate::backoff;
 use crate::folders::entry::Entry;
 use crate::folders::event::Apply;
 use crate::folders::filter::is_rules_file;
+use crate::folders::holder::Holder;
 use crate::folders::index::{FolderPath, above, below};
 use crate::folders::layout::Part;
 use crate::folders::member::Priority;
 use crate::folders::requests::Manner;
-use crate::mesh::{NodeId, Time};
+use crate::mesh::Time;
 
 /// How long a file waits at most while another path is getting the same content.
 const TWIN_WAIT_MAX: Duration = Duration::from_secs(86_400);
@@ -62,7 +63,7 @@ enum Class {
 pub(super) struct Want {
     pub entry: Entry,
     /// Members that should have the content. The first `lacking` have not delivered it in this attempt.
-    pub holders: Vec<NodeId>,
+    pub holders: Vec<Holder>,
     pub lacking: usize,
     pub origin: Origin,
     pub stage: Stage,
@@ -129,17 +130,17 @@ impl Want {
     }
 
     /// The members that have not failed to deliver the content.
-    pub fn sources(&self) -> &[NodeId] {
+    pub fn sources(&self) -> &[Holder] {
         &self.holders[self.lacking..]
     }
 
-    pub fn add_holder(&mut self, peer: NodeId) {
+    pub fn add_holder(&mut self, peer: Holder) {
         self.remove_holder(&peer);
         self.holders.push(peer);
     }
 
     /// Returns whether the peer was a holder.
-    pub fn remove_holder(&mut self, peer: &NodeId) -> bool {
+    pub fn remove_holder(&mut self, peer: &Holder) -> bool {
         let Some(at) = self.holders.iter().position(|holder| holder == peer) else { return false };
         self.holders.remove(at);
         self.lacking -= usize::from(at < self.lacking);
@@ -147,7 +148,7 @@ impl Want {
     }
 
     /// The peer is not asked again in this attempt.
-    pub fn mark_lacking(&mut self, peer: &NodeId) {
+    pub fn mark_lacking(&mut self, peer: &Holder) {
         if self.remove_holder(peer) {
             self.holders.insert(0, *peer);
             self.lacking += 1;
@@ -182,13 +183,18 @@ pub(super) struct Wants {
     reverting: usize,
     twins: Twins,
     /// Entries that came for a path while its want could not be replaced.
-    deferred: BTreeMap<FolderPath, Vec<(NodeId, Entry)>>,
+    deferred: BTreeMap<FolderPath, Vec<(Holder, Entry)>>,
 }
 
 impl Wants {
     /// Number of paths with changes to come.
     pub fn len(&self) -> usize {
         self.all.len() + self.deferred.len()
+    }
+
+    /// Number of wants that are not stuck.
+    pub fn under_way(&self) -> usize {
+        self.len() - self.troubles.len()
     }
 
     pub fn active(&self) -> usize {
@@ -216,13 +222,19 @@ impl Wants {
         self.all.iter_mut()
     }
 
+    /// A holder has connected. It may have what the reverts need.
+    pub fn offer_reverts(&mut self, holder: Holder) {
+        let reverts = self.all.values_mut().filter(|want| want.origin == Origin::Revert);
+        reverts.for_each(|want| want.add_holder(holder));
+    }
+
     /// The wants that a member can deliver.
-    pub fn held_by(&self, peer: &NodeId) -> impl Iterator<Item = (&FolderPath, &Want)> {
+    pub fn held_by(&self, peer: &Holder) -> impl Iterator<Item = (&FolderPath, &Want)> {
         self.all.iter().filter(move |(_, want)| want.holders.contains(peer))
     }
 
     /// Whether a member has sent a deferred entry, or can deliver a want that is not stuck.
-    pub fn depend_on(&self, peer: &NodeId) -> bool {
+    pub fn depend_on(&self, peer: &Holder) -> bool {
         self.held_by(peer).any(|(_, want)| want.trouble().is_none())
             || self.deferred.values().flatten().any(|(sender, _)| sender == peer)
     }
@@ -261,7 +273,7 @@ impl Wants {
     }
 
     /// Adds a want for a path that has none.
-    pub fn insert(&mut self, path: FolderPath, entry: Entry, holders: Vec<NodeId>, origin: Origin) {
+    pub fn insert(&mut self, path: FolderPath, entry: Entry, holders: Vec<Holder>, origin: Origin) {
         debug_assert!(!self.all.contains_key(&path), "{path} is wanted already");
         self.reverting += usize::from(origin == Origin::Revert);
         self.rules.extend(is_rules_file(&path).then(|| path.clone()));
@@ -460,14 +472,14 @@ impl Wants {
     }
 
     /// Keeps a member's entry until the want of its path can be replaced.
-    pub fn defer(&mut self, path: FolderPath, peer: NodeId, entry: Entry) {
+    pub fn defer(&mut self, path: FolderPath, peer: Holder, entry: Entry) {
         let entries = self.deferred.entry(path).or_default();
         entries.retain(|(known, _)| *known != peer);
         entries.push((peer, entry));
     }
 
     /// Removes the deferred entries that can be handled now.
-    pub fn take_deferred(&mut self) -> Vec<(FolderPath, Vec<(NodeId, Entry)>)> {
+    pub fn take_deferred(&mut self) -> Vec<(FolderPath, Vec<(Holder, Entry)>)> {
         let free: Vec<FolderPath> =
             self.deferred.keys().filter(|path| !self.is_fixed(path)).cloned().collect();
         free.iter().filter_map(|path| self.deferred.remove_entry(path)).collect()

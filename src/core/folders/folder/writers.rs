@@ -12,28 +12,14 @@ use crate::mesh::access::FolderRole;
 use crate::wire::bounded::List;
 
 impl Folder {
-    /// Whether a member may change the folder: it has the `Write` key, and its role allows that.
-    pub fn may_write(&self, member: &NodeId) -> bool {
-        self.has_write_key(member) && self.role(member) == FolderRole::Write
-    }
-
-    /// Whether the entries of a peer count. A replica offers only what a writer has signed.
-    pub(super) fn vouches(&self, peer: &NodeId) -> bool {
-        self.may_write(peer) || self.replicas.is_source(peer)
-    }
-
-    pub fn has_write_key(&self, member: &NodeId) -> bool {
-        self.writers.contains(member)
-    }
-
     /// The members that may change the folder, linked or not.
     pub fn trusted_writers(&self) -> impl Iterator<Item = NodeId> {
-        self.writers.iter().copied().filter(|id| self.may_write(id))
+        self.writers.iter().copied().filter(|id| self.view().may_write(id))
     }
 
     /// A member that may change the folder names another one.
     pub fn writer_named(&mut self, member: NodeId, turn: &mut Turn) {
-        if !self.readers.contains(&member) && !self.is_excluded(&member) {
+        if !self.readers.contains(&member) && !self.view().is_excluded(&member) {
             self.add_writer(member, turn);
         }
     }
@@ -87,7 +73,7 @@ impl Folder {
             linked.unverified = false;
             linked.recheck(turn.now);
         }
-        if self.may_write(&member) {
+        if self.view().may_write(&member) {
             self.announce_writer(member, turn);
         }
         self.contact(member, turn);

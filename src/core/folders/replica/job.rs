@@ -99,8 +99,8 @@ pub enum Task {
     Upload(Vec<(FileState, Option<KeyId>)>),
     /// Fetch parts for the puller.
     Fetch {
-        /// The peer that stands for the replica, and the number of the request to it.
-        request: (NodeId, u64),
+        /// The number of the request.
+        request: u64,
         /// The parts.
         parts: Vec<StoredPart>,
     },

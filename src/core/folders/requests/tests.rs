@@ -5,7 +5,7 @@ use crate::folders::entry::Content;
 use crate::folders::layout::Part;
 use crate::wire::PAYLOAD_BYTES_MAX;
 
-const PEER: NodeId = NodeId([1; 32]);
+const PEER: Holder = Holder::Member(NodeId([1; 32]));
 const FOLDER: FolderId = FolderId([0; 16]);
 const START: Time = Time(0);
 
@@ -55,7 +55,7 @@ fn parts_that_a_slow_disk_has_not_taken_yet_count_like_requested_ones() {
 #[test]
 fn a_hung_peer_leaves_room_for_others_and_loses_its_requests() {
     let (mut requests, mut out) = (Requests::new(0), Vec::new());
-    let (hung, good) = (PEER, NodeId([2; 32]));
+    let (hung, good) = (PEER, Holder::Member(NodeId([2; 32])));
     while let Some(peer) = requests.least_busy(&[hung], START, Bundled) {
         requests.add(START, peer, piece("film", 1 << 33), Bundled, &mut out);
     }
@@ -143,4 +143,21 @@ fn under_a_speed_limit_an_edit_waits_only_for_other_edits_and_folders_take_turns
     assert_eq!(requests.next_wake(START), Some(Time::from_ms(500)));
     let other = FolderId([1; 16]);
     assert_eq!(requests.in_turn(vec![FOLDER, other]), [other, FOLDER]);
+}
+
+#[test]
+fn a_replica_is_never_sent_a_frame() {
+    let (mut requests, mut out) = (Requests::new(0), Vec::new());
+    let replica = PEER.device();
+    requests.add(START, Holder::Replica(replica), piece("secret", 1), Urgent, &mut out);
+    requests.abandon(FOLDER, "secret", &mut out);
+    assert!(out.is_empty(), "{out:?}");
+    let calls = requests.take_replica_calls();
+    let [ReplicaCall::Fetch { request, parts, .. }, cancel] = &calls[..] else {
+        panic!("{calls:?}")
+    };
+    assert_eq!(
+        (&*parts[0].0, cancel),
+        ("secret", &ReplicaCall::Cancel { replica, request: *request })
+    );
 }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::folders::Holder;
 use crate::folders::entry::Content;
 use crate::folders::history::{Fate, Record};
 use crate::folders::index::Seen;
@@ -16,11 +17,11 @@ const STATES_MAX: usize = 4_096;
 /// The states that one path had on each node, oldest first, whether or not their content is stored. The key of this
 /// node is none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Timelines(BTreeMap<Option<NodeId>, Vec<Record>>);
+pub struct Timelines(BTreeMap<Option<Holder>, Vec<Record>>);
 
 impl Timelines {
     /// Adds a state of a node. The order of the calls does not matter.
-    pub fn add(&mut self, node: Option<NodeId>, record: Record) {
+    pub fn add(&mut self, node: Option<Holder>, record: Record) {
         let end = |record: &Record| (record.fate == Fate::Current, record.until_ms);
         let states = self.0.entry(node).or_default();
         if states.len() < STATES_MAX {
@@ -35,11 +36,14 @@ impl Timelines {
         lost: &Seen,
         name: impl Fn(Option<NodeId>) -> String,
     ) -> Option<Content> {
+        let writes_as = |node: &Option<Holder>, by: &str| {
+            !matches!(node, Some(Holder::Replica(_))) && name(node.map(Holder::device)) == by
+        };
         let mut witnesses = Vec::new();
         for (node, states) in &self.0 {
             let Some(at) = position(states, lost) else { continue };
             let Some(winner) = states.get(at + 1) else { continue };
-            let is_author = name(*node) == *states[at].by;
+            let is_author = writes_as(node, &states[at].by);
             witnesses.push((is_author, &states[..at], winner));
         }
         // A node that only received the lost version may have skipped the common one.
@@ -47,7 +51,7 @@ impl Timelines {
         let common = witnesses.into_iter().find_map(|(_, earlier, winner)| {
             let theirs = self.0.iter().find_map(|(node, states)| {
                 let at = position(states, &winner.seen)?;
-                (name(*node) == *winner.by).then(|| &states[..at])
+                writes_as(node, &winner.by).then(|| &states[..at])
             });
             match theirs {
                 Some(theirs) if position(theirs, lost).is_some() => None,
@@ -89,7 +93,7 @@ mod tests {
                     until_ms: until_ms as u64,
                     fate: Fate::Replaced,
                 };
-                timelines.add(Some(NodeId([*node; 32])), record);
+                timelines.add(Some(Holder::Member(NodeId([*node; 32]))), record);
             }
         }
         let name = |node: Option<NodeId>| char::from(node.unwrap().0[0]).to_string();

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::snapshot::Snapshot;
 use super::{FileVersion, LISTED_MAX, Refusal, Timelines, Versions};
+use crate::folders::Holder;
 use crate::folders::history::{Fate, Listed, Record};
 use crate::folders::index::{FolderPath, Index, Row, is_within};
 use crate::mesh::NodeId;
@@ -21,7 +22,7 @@ const OF_PATH_MAX: usize = 4_096;
 pub enum Source {
     Local,
     Member {
-        id: NodeId,
+        id: Holder,
         /// Whether the member may change the folder. Others only supply content that someone else vouches for.
         trusted: bool,
         /// How far the member's clock is ahead of ours, milliseconds.
@@ -43,7 +44,7 @@ pub struct Candidate {
     pub discarded: bool,
     vouched: bool,
     here: bool,
-    holders: Vec<NodeId>,
+    holders: Vec<Holder>,
 }
 
 impl Candidate {
@@ -99,7 +100,7 @@ impl Catalog {
         records: impl Iterator<Item = Listed>,
     ) -> Result<(), Refusal> {
         if let Source::Member { id, trusted: true, is_dated: false, .. } = source {
-            self.snapshot.iter_mut().for_each(|snapshot| snapshot.leave_out(id));
+            self.snapshot.iter_mut().for_each(|snapshot| snapshot.leave_out(id.device()));
         }
         for listed in records {
             let kind = &listed.record.seen.kind;
@@ -115,7 +116,7 @@ impl Catalog {
                     (
                         Some(snapshot),
                         Source::Member { id, trusted: true, ahead_ms, is_dated: true },
-                    ) => snapshot.add(Some(id), ahead_ms, &listed.path, &listed.record),
+                    ) => snapshot.add(Some(id.device()), ahead_ms, &listed.path, &listed.record),
                     _ => {}
                 }
                 self.add_one(source, listed);

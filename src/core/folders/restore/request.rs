@@ -1,6 +1,7 @@
 //! Requests to list and restore versions, and their results.
 
 use super::Timelines;
+use crate::folders::Holder;
 use crate::folders::entry::Kind;
 use crate::mesh::NodeId;
 
@@ -48,8 +49,8 @@ pub struct FileVersion {
     pub deleted: bool,
     /// Whether its content is on this machine.
     pub here: bool,
-    /// Connected members that have its content.
-    pub holders: Vec<NodeId>,
+    /// Connected members and replicas that have its content.
+    pub holders: Vec<Holder>,
 }
 
 /// The versions of a file, or of all files below a directory.

@@ -66,8 +66,8 @@ impl Folders {
         }
         let share = self.sharing.book.sent.get(&(*node, *id));
         let accepted = share.filter(|share| share.state == ShareState::Accepted);
-        let member = folder.has_joined(node) || accepted.is_some();
-        let writer = folder.has_joined(node) && folder.has_write_key(node)
+        let member = folder.view().has_joined(node) || accepted.is_some();
+        let writer = folder.view().has_joined(node) && folder.view().has_write_key(node)
             || accepted.is_some_and(|share| !share.read_only);
         let joined = if grant == Grant::Write { writer } else { member };
         if grant != Grant::Nothing {
@@ -93,7 +93,7 @@ impl Folders {
         let precaution = |role| listed.then_some(RoleChange { role, required: false });
         let change = match grant {
             Grant::Encrypted if !listed => return Err(ShareError::ReplicaNeedsMemberList),
-            Grant::Encrypted if !is_replica && (share.is_some() || folder.knows(node)) => {
+            Grant::Encrypted if !is_replica && (share.is_some() || folder.view().knows(node)) => {
                 return Err(ShareError::HadKey);
             }
             Grant::Encrypted
@@ -108,7 +108,7 @@ impl Folders {
             Grant::Read
                 if writer
                     || current == FolderRole::Excluded
-                    || listed && folder.has_write_key(node) =>
+                    || listed && folder.view().has_write_key(node) =>
             {
                 required(FolderRole::Read)
             }

@@ -135,8 +135,9 @@ impl Sharing {
         {
             for (id, folder) in around.folders {
                 let key = (*new, *id);
-                let is_new =
-                    *new != around.me && !folder.knows(new) && !self.book.sent.contains_key(&key);
+                let is_new = *new != around.me
+                    && !folder.view().knows(new)
+                    && !self.book.sent.contains_key(&key);
                 if is_new
                     && let Some(read_only) = self.inheritance((old, new), id, folder, around)
                     && self.make_room(1)
@@ -146,7 +147,7 @@ impl Sharing {
             }
         }
         self.book.sent.retain(|(node, id), share| {
-            let joined = around.folders.get(id).is_some_and(|folder| folder.has_met(node));
+            let joined = around.folders.get(id).is_some_and(|folder| folder.view().has_met(node));
             let listed_as_member = joined && share.state == ShareState::Accepted;
             // An offer to a replaced node stays until its folder is open, so that the successor gets it.
             let gone = around.access.is_removed(node)
@@ -173,10 +174,10 @@ impl Sharing {
         let share =
             share.filter(|share| share.state.is_open() || share.state == ShareState::Accepted);
         let role = restriction(around.access, id, old);
-        if role == FolderRole::Excluded || share.is_none() && !folder.has_joined(old) {
+        if role == FolderRole::Excluded || share.is_none() && !folder.view().has_joined(old) {
             return None;
         }
-        let writes = share.map_or(folder.has_write_key(old), |share| !share.read_only);
+        let writes = share.map_or(folder.view().has_write_key(old), |share| !share.read_only);
         Some(!writes || role < FolderRole::Write || !grants_writing(folder))
     }
 

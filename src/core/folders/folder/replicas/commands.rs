@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use super::paths::Comparison;
 use super::verifying::{Audit, Depth};
-use super::{Purpose, Replica};
+use super::{Purpose, Replica, Replicas};
 use crate::folders::event::Answer;
-use crate::folders::folder::{Folder, Turn};
+use crate::folders::folder::{FolderView, Turn};
 use crate::folders::packed::PackedMap;
 use crate::folders::replica::code::RecoveryCode;
 use crate::folders::replica::protocol::{Denial, ReplicaError};
@@ -42,6 +42,49 @@ impl Waiting {
 /// Whether a command may make old versions current. Their keys are only in the history.
 fn revives(command: ReplicaCommand) -> bool {
     matches!(command, ReplicaCommand::Unlock(_) | ReplicaCommand::Vouch { accept: false })
+}
+
+impl Replicas {
+    pub fn command(&mut self, job: u64, id: &NodeId, command: ReplicaCommand, turn: &mut Turn) {
+        self.refresh(Some(id));
+        match self.all.get_mut(id) {
+            None => {
+                turn.answer(job, Err(Refusal::Replica("it is not a replica of this folder".into())))
+            }
+            Some(replica) if replica.commands.len() >= COMMANDS_MAX => {
+                turn.answer(job, Err(Refusal::TooMany))
+            }
+            Some(replica) => {
+                // The log may yield more now.
+                if revives(command) || replica.log.doubt().is_some() {
+                    replica.restart(turn);
+                }
+                replica.commands.push(Waiting {
+                    job,
+                    command,
+                    until: turn.now + LINK_AWAITED,
+                    has_begun: false,
+                })
+            }
+        }
+    }
+
+    /// Ends the reports about failed storage, and adds their number to that of
+    /// the other dismissed reports. Only if there are none at all can the user mean the lost files.
+    pub fn dismiss_incidents(&mut self, mut count: u64, folder: &FolderView) -> u64 {
+        for replica in self.all.values_mut() {
+            let is_shown = replica.comparison.lost.is_empty();
+            count += u64::from(replica.memo.incident.take().is_some() && is_shown);
+        }
+        let gives_up = count == 0 && folder.writes_replicas();
+        for replica in self.all.values_mut().filter(|_| gives_up) {
+            if !replica.comparison.lost.is_empty() && replica.comparison.is_done() {
+                replica.amend_all(|comparison| &comparison.lost, Condition::Dropped);
+                count += 1;
+            }
+        }
+        count
+    }
 }
 
 impl Replica {
@@ -95,108 +138,55 @@ impl Replica {
         self.commands.retain(|waiting| waiting.job != job);
         turn.answer(job, Ok(answer));
     }
-}
-
-impl Folder {
-    pub(in crate::folders::folder) fn command_replica(
-        &mut self,
-        job: u64,
-        id: &NodeId,
-        command: ReplicaCommand,
-        turn: &mut Turn,
-    ) {
-        self.replicas.refresh(Some(id));
-        match self.replicas.all.get_mut(id) {
-            None => {
-                turn.answer(job, Err(Refusal::Replica("it is not a replica of this folder".into())))
-            }
-            Some(replica) if replica.commands.len() >= COMMANDS_MAX => {
-                turn.answer(job, Err(Refusal::TooMany))
-            }
-            Some(replica) => {
-                // The log may yield more now.
-                if revives(command) || replica.log.doubt().is_some() {
-                    replica.restart(turn);
-                }
-                replica.commands.push(Waiting {
-                    job,
-                    command,
-                    until: turn.now + LINK_AWAITED,
-                    has_begun: false,
-                })
-            }
-        }
-    }
 
     /// Begins the first command, or refuses all.
-    pub(super) fn serve_commands(&mut self, replica: &mut Replica, turn: &mut Turn) {
-        if replica.is_linked {
-            replica.commands.iter_mut().for_each(|waiting| waiting.until = turn.now + LINK_AWAITED);
+    pub fn serve_commands(&mut self, folder: &FolderView, turn: &mut Turn) {
+        if self.is_linked {
+            self.commands.iter_mut().for_each(|waiting| waiting.until = turn.now + LINK_AWAITED);
         }
-        let Some(&Waiting { job, command, until, has_begun }) = replica.commands.first() else {
+        let Some(&Waiting { job, command, until, has_begun }) = self.commands.first() else {
             return;
         };
-        let obstacle = self.obstacle(replica);
+        let obstacle = self.obstacle(folder);
         match command {
-            _ if !self.writes_replicas() => {
-                replica.refuse_commands("this device has read-only access to the folder", turn)
+            _ if !folder.writes_replicas() => {
+                self.refuse_commands("this device has read-only access to the folder", turn)
             }
-            _ if replica.is_older => replica.refuse_commands("it runs an older version", turn),
-            _ if until <= turn.now => replica.refuse_commands("it is offline", turn),
-            _ if !self.is_ready(replica) || replica.is_reading() => {}
-            _ if self.is_locked(replica) => replica.fail_commands(&ReplicaError::Locked, turn),
+            _ if self.is_older => self.refuse_commands("it runs an older version", turn),
+            _ if until <= turn.now => self.refuse_commands("it is offline", turn),
+            _ if !self.is_ready() || self.is_reading() => {}
+            _ if self.is_locked(folder) => self.fail_commands(&ReplicaError::Locked, turn),
             ReplicaCommand::Verify { .. }
-                if replica.audit.as_ref().is_some_and(|audit| audit.command.is_some()) => {}
+                if self.audit.as_ref().is_some_and(|audit| audit.command.is_some()) => {}
             ReplicaCommand::Verify { all } => {
-                replica.cancel(|purpose| *purpose == Purpose::Audit, turn);
-                replica.audit =
+                self.cancel(|purpose| *purpose == Purpose::Audit, turn);
+                self.audit =
                     Some(Audit::new(Some(job), if all { Depth::All } else { Depth::Sample }, 0));
             }
             ReplicaCommand::GiveUp if !has_begun && obstacle != Some(ReplicaError::ExposedCode) => {
-                replica.commands[0].has_begun = true;
-                replica.log.give_up();
-                replica.amend_all(|comparison| &comparison.lost, Condition::Dropped);
-                self.serve_commands(replica, turn);
+                self.commands[0].has_begun = true;
+                self.log.give_up();
+                self.amend_all(|comparison| &comparison.lost, Condition::Dropped);
+                self.serve_commands(folder, turn);
             }
             _ if obstacle.is_some() => {
-                obstacle.iter().for_each(|why| replica.fail_commands(why, turn))
+                obstacle.iter().for_each(|why| self.fail_commands(why, turn))
             }
-            ReplicaCommand::GiveUp if replica.is_writing() => {}
+            ReplicaCommand::GiveUp if self.is_writing() => {}
             // The user has not seen the files whose loss has shown only now.
-            ReplicaCommand::GiveUp if replica.log.whole_state().is_none() => {
-                replica.refuse_commands(MORE_LOST, turn)
+            ReplicaCommand::GiveUp if self.log.whole_state().is_none() => {
+                self.refuse_commands(MORE_LOST, turn)
             }
-            ReplicaCommand::GiveUp => replica.answer(job, Answer::Done(1), turn),
+            ReplicaCommand::GiveUp => self.answer(job, Answer::Done(1), turn),
             ReplicaCommand::Rekey | ReplicaCommand::Unlock(_) => {}
-            ReplicaCommand::Vouch { .. } if replica.comparison.disputed.is_empty() => {
-                replica.answer(job, Answer::Done(0), turn)
+            ReplicaCommand::Vouch { .. } if self.comparison.disputed.is_empty() => {
+                self.answer(job, Answer::Done(0), turn)
             }
-            ReplicaCommand::Vouch { .. } if !replica.outgoing.ready.is_empty() => {}
+            ReplicaCommand::Vouch { .. } if !self.outgoing.ready.is_empty() => {}
             ReplicaCommand::Vouch { accept } => {
                 let condition = if accept { Condition::Sound } else { Condition::Dropped };
-                replica.amend_all(|comparison| &comparison.disputed, condition);
+                self.amend_all(|comparison| &comparison.disputed, condition);
             }
         }
-    }
-
-    /// Ends the reports about removed replicas and failed storage, and adds their number to that of
-    /// the other dismissed reports. Only if there are none at all can the user mean the lost files.
-    pub(in crate::folders::folder) fn dismiss_incidents(&mut self, mut count: u64) -> u64 {
-        count += self.removed_replicas().len() as u64;
-        self.state.replicas.retain(|id, _| {
-            self.access.roster.iter().all(|roster| roster.lost_replica(self.id.0, id).is_none())
-        });
-        for replica in self.replicas.all.values_mut() {
-            let is_shown = replica.comparison.lost.is_empty();
-            count += u64::from(replica.memo.incident.take().is_some() && is_shown);
-        }
-        let gives_up = count == 0 && self.writes_replicas();
-        for replica in self.replicas.all.values_mut().filter(|_| gives_up) {
-            if !replica.comparison.lost.is_empty() && replica.comparison.is_done() {
-                replica.amend_all(|comparison| &comparison.lost, Condition::Dropped);
-                count += 1;
-            }
-        }
-        count
     }
 }

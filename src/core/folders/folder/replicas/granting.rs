@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::{Purpose, Replica};
-use crate::folders::folder::{Folder, Turn, own_role};
+use crate::folders::folder::{FolderView, Turn, own_role};
 use crate::folders::replica::job::{Draft, GrantPlan};
 use crate::folders::replica::keys::can_be_granted;
 use crate::folders::replica::protocol::ReplicaError;
@@ -28,95 +28,93 @@ impl Replica {
         self.log.whole_state().is_some()
             && (is_due || self.log.is_damaged() || self.outgoing.needs_checkpoint)
     }
-}
 
-impl Folder {
     /// Whether this node must wait for a grant. A device that has lost access cannot lock out those that had a key.
-    pub(super) fn is_locked(&self, replica: &Replica) -> bool {
-        let keyring = &replica.keyring;
+    pub(super) fn is_locked(&self, folder: &FolderView) -> bool {
+        let keyring = &self.keyring;
         let is_binding = keyring
             .latest
             .as_ref()
-            .is_some_and(|latest| self.trusts_signer(&latest.signer) || keyring.keys.is_empty());
+            .is_some_and(|latest| folder.trusts_signer(&latest.signer) || keyring.keys.is_empty());
         keyring.current().is_none() && is_binding
     }
 
     /// Why this node must not write to a replica.
-    pub(super) fn obstacle(&self, replica: &Replica) -> Option<ReplicaError> {
+    pub(super) fn obstacle(&self, folder: &FolderView) -> Option<ReplicaError> {
         // This comes first, because no member grants a key while it holds.
-        if self.access.is_code_exposed(&self.id.0, &replica.id) {
+        if folder.access.is_code_exposed(&folder.id.0, &self.id) {
             return Some(ReplicaError::ExposedCode);
         }
-        if self.is_locked(replica) {
+        if self.is_locked(folder) {
             return Some(ReplicaError::Locked);
         }
         // A node that has missed a removal must not bring the earlier code back.
-        let is_outdated = replica.keyring.latest.as_ref().is_some_and(|latest| {
-            latest.recovery != replica.listed.recovery
-                && self.trusts_signer(&latest.signer)
-                && latest.barred.iter().any(|id| !self.access.is_outsider(id))
+        let is_outdated = self.keyring.latest.as_ref().is_some_and(|latest| {
+            latest.recovery != self.listed.recovery
+                && folder.trusts_signer(&latest.signer)
+                && latest.barred.iter().any(|id| !folder.access.is_outsider(id))
         });
         // Neither must a list that has lost the later code with the admin that made it.
-        let is_exposed = is_outdated && !replica.is_asked_to_rekey()
-            || replica.keyring.has_replaced(&replica.listed.recovery);
-        is_exposed.then_some(ReplicaError::ExposedCode).or(replica.log.doubt())
+        let is_exposed = is_outdated && !self.is_asked_to_rekey()
+            || self.keyring.has_replaced(&self.listed.recovery);
+        is_exposed.then_some(ReplicaError::ExposedCode).or(self.log.doubt())
     }
 
     /// Appends a key record if one is due. Returns whether the current key may be used.
-    pub(super) fn grant_keys(&mut self, replica: &mut Replica, turn: &mut Turn) -> bool {
-        let is_forced = replica.outgoing.needs_new_key || replica.is_asked_to_rekey();
-        let begins_checkpoint = replica.outgoing.checkpoint.is_none() && replica.needs_checkpoint();
-        if !is_forced && replica.outgoing.has_granted && !begins_checkpoint {
+    pub(super) fn grant_keys(&mut self, folder: &FolderView, turn: &mut Turn) -> bool {
+        let is_forced = self.outgoing.needs_new_key || self.is_asked_to_rekey();
+        let begins_checkpoint = self.outgoing.checkpoint.is_none() && self.needs_checkpoint();
+        if !is_forced && self.outgoing.has_granted && !begins_checkpoint {
             return true;
         }
-        let plan = self.plan_grants(replica, is_forced, turn);
+        let plan = self.plan_grants(folder, is_forced, turn);
         let may_be_used = !plan.new_key;
         if plan.new_key {
-            replica.cancel(|purpose| matches!(purpose, Purpose::Upload { .. }), turn);
+            self.cancel(|purpose| matches!(purpose, Purpose::Upload { .. }), turn);
         }
-        replica.outgoing.has_granted = may_be_used
-            && replica
+        self.outgoing.has_granted = may_be_used
+            && self
                 .keyring
                 .latest
                 .as_ref()
                 .is_some_and(|latest| latest.devices == plan.devices && latest.has_folder_key);
         let is_due = is_forced
-            || (begins_checkpoint || !replica.outgoing.has_granted)
-                && replica.outgoing.grants_at <= turn.now;
+            || (begins_checkpoint || !self.outgoing.has_granted)
+                && self.outgoing.grants_at <= turn.now;
         if is_due
-            && !replica.uses_log()
-            && !replica.is_stale
-            && let Some(position) = replica.log.position
+            && !self.uses_log()
+            && !self.is_stale
+            && let Some(position) = self.log.position
         {
-            replica.outgoing.grants_at = turn.now + GRANTS_EVERY;
+            self.outgoing.grants_at = turn.now + GRANTS_EVERY;
             let draft = Draft {
                 changes: Vec::new(),
                 position,
                 base: position.base,
-                digest: self.index.digest(),
+                digest: folder.index.digest(),
                 grants: Some(plan),
             };
-            self.append_keys(replica, draft, turn);
+            self.append_keys(folder, draft, turn);
         }
         may_be_used
     }
 
-    fn plan_grants(&self, replica: &Replica, is_forced: bool, turn: &Turn) -> GrantPlan {
+    fn plan_grants(&self, folder: &FolderView, is_forced: bool, turn: &Turn) -> GrantPlan {
         // Local pins and bans do not count, or members would disagree.
-        let has_access = |id: &NodeId| own_role(&self.access, &self.id, id) != FolderRole::Excluded;
+        let has_access =
+            |id: &NodeId| own_role(folder.access, &folder.id, id) != FolderRole::Excluded;
         let trusted =
-            replica.keyring.latest.as_ref().filter(|latest| self.trusts_signer(&latest.signer));
+            self.keyring.latest.as_ref().filter(|latest| folder.trusts_signer(&latest.signer));
         let kept = trusted.filter(|latest| {
             !is_forced
-                && latest.recovery == replica.listed.recovery
+                && latest.recovery == self.listed.recovery
                 && latest.devices.iter().all(|key| has_access(&NodeId::of_key(key)))
         });
-        let roster = self.access.roster.iter();
+        let roster = folder.access.roster.iter();
         let removed = roster.clone().flat_map(|roster| &roster.removed);
         // The log may know of a removal that this node has missed.
         let is_readmitted = |id: &NodeId| {
-            replica.is_asked_to_rekey()
-                && roster.clone().any(|roster| roster.readmitted.contains(id))
+            self.is_asked_to_rekey() && roster.clone().any(|roster| roster.readmitted.contains(id))
         };
         let logged = trusted.iter().flat_map(|latest| &latest.barred);
         let barred =

@@ -4,7 +4,7 @@
 //! - `writing` uploads as `spacing` allows and appends, and `granting` decides who gets which key.
 //! - `verifying` checks and repairs, `commands` serves the user, and `report` describes it all.
 //!
-//! The puller knows a replica only by a stand-in id that no link has, so none of its frames can reach the replica.
+//! The puller knows a replica as a [`Holder::Replica`], so none of its frames can reach the replica.
 
 mod commands;
 mod granting;
@@ -15,19 +15,20 @@ mod spacing;
 mod verifying;
 mod writing;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use self::commands::Waiting;
+pub(super) use self::paths::Change;
 use self::paths::Comparison;
 use self::reading::LogView;
 use self::spacing::Spacing;
 use self::verifying::Audit;
 use self::writing::Outgoing;
-use super::wants::Origin;
-use super::{Folder, Miss, Phase, Turn};
+use super::{FolderView, Phase, Turn};
 use crate::backoff;
+use crate::folders::Holder;
 use crate::folders::contact::{Sighting, Urgency};
 use crate::folders::entry::Content;
 use crate::folders::event::Effect;
@@ -36,10 +37,11 @@ use crate::folders::index::FolderPath;
 use crate::folders::link_budget::Need;
 use crate::folders::packed::PackedMap;
 use crate::folders::replica::cipher::KeyId;
-use crate::folders::replica::job::{Done, ReplicaJob, StoredPart, Task};
+use crate::folders::replica::job::{Done, ReplicaHistory, ReplicaJob, StoredPart, Task};
 use crate::folders::replica::log::Keyring;
 use crate::folders::replica::protocol::ReplicaError;
 use crate::folders::replica::status::ReplicaMemo;
+use crate::folders::state::MemberRecord;
 use crate::mesh::access::{FolderRole, ReplicaKeys};
 use crate::mesh::record::REPLICAS;
 use crate::mesh::{NodeId, Time};
@@ -49,38 +51,49 @@ const RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs
 /// The pause between two turns of a long comparison.
 const BREATH: Duration = Duration::from_millis(1);
 
-/// The id under which the puller knows a replica, and the reverse.
-fn stand_in(id: &NodeId) -> NodeId {
-    NodeId(id.0.map(|byte| !byte))
+/// What a replica needs from its folder, which it can only read.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Errand {
+    /// Its memo has changed.
+    Save,
+    /// It can be asked for content.
+    Connected,
+    /// It cannot any more.
+    Disconnected,
+    /// It does not offer the wanted entry of a path any more.
+    Withdraw(FolderPath),
+    /// A file could not be read for an upload.
+    Look(FolderPath),
+    /// Its log names a member that may change the folder.
+    Writer(NodeId),
+    /// Its log tells this about a member that is out of reach.
+    Heard(NodeId, MemberRecord),
 }
 
 /// The replicas of a folder.
 #[derive(Debug, Default)]
 pub(in crate::folders) struct Replicas {
     all: BTreeMap<NodeId, Replica>,
-    /// The stand-ins of those that can be asked for content now.
-    sources: BTreeSet<NodeId>,
     /// Paths whose row or want has changed; none while there is no replica.
     touched: Option<PackedMap>,
 }
 
 impl Replicas {
-    pub fn is_source(&self, peer: &NodeId) -> bool {
-        self.sources.contains(peer)
+    pub fn ids(&self) -> Vec<NodeId> {
+        self.all.keys().copied().collect()
     }
 
-    pub fn sources(&self) -> impl Iterator<Item = NodeId> {
-        self.sources.iter().copied()
+    pub(super) fn get_mut(&mut self, id: &NodeId) -> Option<&mut Replica> {
+        self.all.get_mut(id)
     }
 
-    /// The stand-ins of all replicas.
-    pub fn stand_ins(&self) -> impl Iterator<Item = NodeId> {
-        self.all.keys().map(stand_in)
+    /// Whether a replica can be asked for content now.
+    pub fn is_source(&self, id: &NodeId) -> bool {
+        self.all.get(id).is_some_and(|replica| replica.is_source)
     }
 
-    /// The device that a holder is, or stands for.
-    pub fn device(&self, holder: NodeId) -> NodeId {
-        Some(stand_in(&holder)).filter(|id| self.all.contains_key(id)).unwrap_or(holder)
+    pub fn sources(&self) -> impl Iterator<Item = Holder> {
+        self.all.keys().filter(|id| self.is_source(id)).copied().map(Holder::Replica)
     }
 
     /// When a member last wrote to any of them, Unix milliseconds.
@@ -98,6 +111,11 @@ impl Replicas {
     /// Compares all paths again.
     pub fn touch_all(&mut self) {
         self.all.values_mut().for_each(|replica| replica.comparison.sweep());
+    }
+
+    /// Takes the paths whose row or want has changed.
+    pub(super) fn take_touched(&mut self) -> PackedMap {
+        self.touched.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
     /// Reads the log of one replica, or of all, without delay.
@@ -118,9 +136,114 @@ impl Replicas {
         }
     }
 
+    /// The replicas that the member list has taken away, or given other keys.
+    pub(super) fn outdated(&self, folder: &FolderView) -> Vec<NodeId> {
+        let listed = BTreeMap::from_iter(listed(folder));
+        let outdated = self.all.values().filter(|one| listed.get(&one.id) != Some(&one.listed));
+        outdated.map(|replica| replica.id).collect()
+    }
+
+    /// Removes a replica that has stopped. Returns what is remembered of it.
+    pub(super) fn remove(&mut self, id: &NodeId) -> Option<ReplicaMemo> {
+        // What it has confirmed says nothing about a new recovery code.
+        self.all.remove(id).map(|replica| ReplicaMemo { backlog: None, ..replica.memo })
+    }
+
+    /// Adds the replicas that are new on the member list.
+    pub(super) fn add_listed(&mut self, folder: &FolderView, unix_ms: u64) {
+        for (id, keys) in listed(folder) {
+            self.all.entry(id).or_insert_with(|| {
+                let new = || ReplicaMemo { scrubbed_ms: unix_ms, ..ReplicaMemo::default() };
+                Replica::new(id, keys, folder.state.replicas.get(&id).cloned().unwrap_or_else(new))
+            });
+        }
+        self.touched = (!self.all.is_empty()).then(|| self.take_touched());
+    }
+
+    /// The puller has given up a request.
+    pub fn cancel_fetch(&mut self, id: &NodeId, request: u64, turn: &mut Turn) {
+        if let Some(replica) = self.all.get_mut(id) {
+            replica.cancel(|purpose| *purpose == Purpose::Fetch(request), turn);
+        }
+    }
+
+    /// Asks a replica for its versions. Returns the number of the query; none if it cannot be asked now.
+    pub(super) fn ask_history(
+        &mut self,
+        id: &NodeId,
+        path: &FolderPath,
+        folder: &FolderView,
+        turn: &mut Turn,
+    ) -> Option<u64> {
+        let replica = self.all.get_mut(id).filter(|replica| replica.is_source)?;
+        let task = Task::History(path.clone(), turn.unix_ms);
+        Some(replica.start(folder, Purpose::History, task, turn))
+    }
+
+    /// The replicas to which a link is needed.
+    pub(super) fn demands(&self, folder: &FolderView, now: Time) -> Vec<(NodeId, Urgency)> {
+        let due = self.all.values().filter(|one| one.is_reachable && one.has_business(folder, now));
+        due.map(|replica| (replica.id, Urgency::Change)).collect()
+    }
+
+    /// How much the link to a peer is needed, if it is a replica.
+    pub(super) fn need(
+        &self,
+        peer: &NodeId,
+        is_restoring: bool,
+        folder: &FolderView,
+        now: Time,
+    ) -> Option<Need> {
+        let replica = self.all.get(peer)?;
+        let is_busy =
+            !replica.jobs.is_empty() || replica.has_business(folder, now) || folder.wants.len() > 0;
+        Some(match is_busy {
+            _ if is_restoring || !replica.commands.is_empty() => Need::Job,
+            true => Need::Sync,
+            false => Need::Nothing,
+        })
+    }
+
+    pub(super) fn next_wake(&self, now: Time) -> Option<Time> {
+        let times = self.all.values().flat_map(|replica| {
+            let compares =
+                self.is_touched() || replica.log.is_at_end && !replica.comparison.is_done();
+            let waits = [
+                replica.poll_at,
+                replica.reading.at,
+                replica.writing.at,
+                replica.outgoing.skipped.at,
+                replica.outgoing.grants_at,
+            ];
+            let deadlines = replica
+                .commands
+                .iter()
+                .map(|waiting| waiting.until)
+                .chain(replica.spacing.next_due());
+            waits.into_iter().chain(deadlines).chain(compares.then(|| now + BREATH))
+        });
+        times.filter(|at| *at > now).min()
+    }
+
     fn is_touched(&self) -> bool {
         self.touched.as_ref().is_some_and(|touched| !touched.is_empty())
     }
+}
+
+/// The replicas that the member list gives a folder.
+fn listed(folder: &FolderView) -> impl Iterator<Item = (NodeId, ReplicaKeys)> {
+    let own = folder.access.replicas().filter(|(of, id, _)| {
+        *of == folder.id.0 && folder.access.permits(id) && folder.own_role != FolderRole::Excluded
+    });
+    own.map(|(_, id, keys)| (id, keys))
+}
+
+/// A job that has ended, and that the folder has waited for.
+pub(super) enum Delivery {
+    /// The puller's request with this number.
+    Fetch(u64),
+    /// None if it has failed.
+    History(Option<Box<ReplicaHistory>>),
 }
 
 /// The failures of one kind of work.
@@ -156,7 +279,7 @@ enum Purpose {
 
 /// One replica, as this node knows it.
 #[derive(Debug)]
-struct Replica {
+pub(super) struct Replica {
     id: NodeId,
     listed: ReplicaKeys,
     memo: ReplicaMemo,
@@ -164,6 +287,8 @@ struct Replica {
     is_reachable: bool,
     is_older: bool,
     is_linked: bool,
+    /// Whether its log was read on the present link, so that it can be asked for content.
+    is_source: bool,
     /// Whether the log may have records that no job has asked for.
     is_stale: bool,
     poll_at: Time,
@@ -178,6 +303,7 @@ struct Replica {
     listed_keys: BTreeMap<Content, KeyId>,
     audit: Option<Audit>,
     commands: Vec<Waiting>,
+    errands: Vec<Errand>,
 }
 
 impl Replica {
@@ -190,6 +316,7 @@ impl Replica {
             is_reachable: false,
             is_older: false,
             is_linked: false,
+            is_source: false,
             is_stale: true,
             poll_at: Time(0),
             reading: Retry::default(),
@@ -202,6 +329,7 @@ impl Replica {
             listed_keys: BTreeMap::new(),
             audit: None,
             commands: Vec::new(),
+            errands: Vec::new(),
         }
     }
 
@@ -243,7 +371,7 @@ impl Replica {
     }
 
     /// Forgets what the log has said, and reads it again. The keys stay.
-    fn restart(&mut self, turn: &mut Turn) {
+    pub fn restart(&mut self, turn: &mut Turn) {
         self.cancel(|purpose| !matches!(purpose, Purpose::History | Purpose::Fetch(_)), turn);
         Arc::make_mut(&mut self.keyring).rewind();
         self.log = LogView::default();
@@ -251,302 +379,147 @@ impl Replica {
         self.outgoing = Outgoing::default();
         self.is_stale = true;
     }
-}
 
-impl Folder {
-    /// Runs a function on a replica and the rest of the folder.
-    fn on_replica<T>(
+    pub fn take_errands(&mut self) -> Vec<Errand> {
+        std::mem::take(&mut self.errands)
+    }
+
+    /// Follows the graph and the member list. Returns whether its log must be read again, because it
+    /// has records of a device that has gained or lost trust.
+    pub fn follow_network(&mut self, folder: &FolderView, turn: &mut Turn) -> bool {
+        let is_reachable = Sighting::of(turn.graph, &self.id).is_some();
+        if !std::mem::replace(&mut self.is_reachable, is_reachable) && is_reachable {
+            self.is_stale = true;
+            self.reading.at = turn.now;
+        }
+        self.is_older = turn.graph.node(&self.id).is_some_and(|node| !node.card.speaks(REPLICAS));
+        if folder.access.is_code_exposed(&folder.id.0, &self.id) {
+            self.cancel(|purpose| matches!(purpose, Purpose::Upload { .. }), turn);
+        }
+        self.outgoing.has_granted = false;
+        self.log.signers.iter().any(|(id, trusted)| folder.trusts_signer(id) != *trusted)
+    }
+
+    /// Follows the link, the changed paths and the time.
+    pub fn catch_up(
         &mut self,
-        id: &NodeId,
-        run: impl FnOnce(&mut Folder, &mut Replica) -> T,
-    ) -> Option<T> {
-        let mut replica = self.replicas.all.remove(id)?;
-        let result = run(self, &mut replica);
-        self.replicas.all.insert(*id, replica);
-        Some(result)
-    }
-
-    fn on_replicas(&mut self, mut run: impl FnMut(&mut Folder, &mut Replica)) {
-        for id in Vec::from_iter(self.replicas.all.keys().copied()) {
-            self.on_replica(&id, &mut run);
+        touched: &PackedMap,
+        is_restoring: bool,
+        folder: &FolderView,
+        turn: &mut Turn,
+    ) {
+        if self.log.was_read {
+            touched.iter_from("").for_each(|item| self.comparison.touch(&item.path()));
         }
-    }
-
-    fn writes_replicas(&self) -> bool {
-        self.key.writes() && self.own_role == FolderRole::Write
-    }
-
-    /// Follows the member list and the graph.
-    pub(super) fn follow_replicas(&mut self, turn: &mut Turn) {
-        let own = self.access.replicas().filter(|(folder, id, _)| {
-            *folder == self.id.0 && self.access.permits(id) && self.own_role != FolderRole::Excluded
-        });
-        let listed = BTreeMap::from_iter(own.map(|(_, id, keys)| (id, keys)));
-        self.on_replicas(|folder, replica| {
-            if listed.get(&replica.id) != Some(&replica.listed) {
-                folder.stop_replica(replica, turn);
-                // What it has confirmed says nothing about a new recovery code.
-                folder
-                    .state
-                    .replicas
-                    .insert(replica.id, ReplicaMemo { backlog: None, ..replica.memo.clone() });
-                folder.state_changed(turn.now);
-            }
-        });
-        self.replicas.all.retain(|id, replica| listed.get(id) == Some(&replica.listed));
-        self.replicas.touched =
-            (!listed.is_empty()).then(|| self.replicas.touched.take().unwrap_or_default());
-        for (id, keys) in listed {
-            self.replicas.all.entry(id).or_insert_with(|| {
-                let new = || ReplicaMemo { scrubbed_ms: turn.unix_ms, ..ReplicaMemo::default() };
-                Replica::new(id, keys, self.state.replicas.get(&id).cloned().unwrap_or_else(new))
-            });
+        let is_linked = turn.peers.get(&self.id).is_some_and(|peer| peer.replicas)
+            && !folder.access.is_held(&self.id);
+        if self.is_linked && !is_linked {
+            self.disconnect(turn);
         }
-        self.on_replicas(|folder, replica| {
-            let is_reachable = Sighting::of(turn.graph, &replica.id).is_some();
-            if !std::mem::replace(&mut replica.is_reachable, is_reachable) && is_reachable {
-                replica.is_stale = true;
-                replica.reading.at = turn.now;
-            }
-            replica.is_older =
-                turn.graph.node(&replica.id).is_some_and(|node| !node.card.speaks(REPLICAS));
-            if folder.access.is_code_exposed(&folder.id.0, &replica.id) {
-                replica.cancel(|purpose| matches!(purpose, Purpose::Upload { .. }), turn);
-            }
-            replica.outgoing.has_granted = false;
-            if replica.log.signers.iter().any(|(id, trusted)| folder.trusts_signer(id) != *trusted)
-            {
-                folder.disconnect(replica, turn);
-                replica.restart(turn);
-            }
-        });
-    }
-
-    /// Does everything that is due.
-    pub(super) fn tend_replicas(&mut self, turn: &mut Turn) {
-        let touched = self.replicas.touched.as_mut().map(std::mem::take).unwrap_or_default();
-        self.on_replicas(|folder, replica| {
-            if replica.log.was_read {
-                touched.iter_from("").for_each(|item| replica.comparison.touch(&item.path()));
-            }
-            let is_linked = turn.peers.get(&replica.id).is_some_and(|peer| peer.replicas)
-                && !folder.access.is_held(&replica.id);
-            if replica.is_linked && !is_linked {
-                folder.disconnect(replica, turn);
-            }
-            replica.is_stale |= is_linked && !replica.is_linked;
-            replica.is_linked = is_linked;
-            replica
-                .spacing
-                .take_due(turn.now)
-                .iter()
-                .for_each(|path| replica.comparison.touch(path));
-            if folder.jobs.is_empty() {
-                replica.listed_keys.clear();
-            }
-            folder.compare_paths(replica, turn);
-            folder.serve_commands(replica, turn);
-            if folder.is_ready(replica) {
-                folder.take_changes(replica, turn);
-                folder.follow_confirmations(replica, turn);
-                folder.write_replica(replica, turn);
-                folder.audit(replica, turn);
-            }
-            folder.read_log(replica, turn);
-        });
+        self.is_stale |= is_linked && !self.is_linked;
+        self.is_linked = is_linked;
+        self.spacing.take_due(turn.now).iter().for_each(|path| self.comparison.touch(path));
+        if !is_restoring {
+            self.listed_keys.clear();
+        }
     }
 
     /// Whether the log was read on the present link, and all paths are compared with it.
-    fn is_ready(&self, replica: &Replica) -> bool {
-        self.replicas.is_source(&stand_in(&replica.id))
-            && replica.log.is_at_end
-            && replica.comparison.is_done()
+    pub fn is_ready(&self) -> bool {
+        self.is_source && self.log.is_at_end && self.comparison.is_done()
     }
 
-    fn connect(&mut self, replica: &Replica, turn: &mut Turn) {
-        let source = stand_in(&replica.id);
-        if self.replicas.sources.insert(source) {
-            turn.requests.allow_bundles(source, false);
-            self.state_changed(turn.now);
-            for (_, want) in self.wants.iter_mut().filter(|(_, want)| want.origin == Origin::Revert)
-            {
-                want.add_holder(source);
-            }
+    fn connect(&mut self) {
+        if !std::mem::replace(&mut self.is_source, true) {
+            self.errands.push(Errand::Connected);
         }
     }
 
-    /// Ends all jobs, and the wants that only this replica could deliver.
-    fn disconnect(&mut self, replica: &mut Replica, turn: &mut Turn) {
-        replica.cancel(|_| true, turn);
-        replica.plan_uploads_again();
-        replica.is_linked = false;
-        let source = stand_in(&replica.id);
-        if self.replicas.sources.remove(&source) {
-            for part in turn.requests.take_folder(source, self.id, turn.out) {
-                self.missed(&part, &source, Miss::Lacks);
-            }
-            self.state.replicas.insert(replica.id, self.memo_of(replica));
-            self.end_conversation(&source, turn);
-            self.restart_gathering(turn.now);
+    /// Ends all jobs.
+    pub fn disconnect(&mut self, turn: &mut Turn) {
+        self.cancel(|_| true, turn);
+        self.plan_uploads_again();
+        self.is_linked = false;
+        if std::mem::take(&mut self.is_source) {
+            self.errands.push(Errand::Disconnected);
         }
     }
 
-    fn stop_replica(&mut self, replica: &mut Replica, turn: &mut Turn) {
-        replica.refuse_commands("the folder has stopped syncing with it", turn);
-        self.disconnect(replica, turn);
+    pub fn stop(&mut self, turn: &mut Turn) {
+        self.refuse_commands("the folder has stopped syncing with it", turn);
+        self.disconnect(turn);
     }
 
-    pub(super) fn halt_replicas(&mut self, turn: &mut Turn) {
-        self.on_replicas(|folder, replica| folder.stop_replica(replica, turn));
+    /// Turns a request of the puller into a job.
+    pub fn fetch(
+        &mut self,
+        request: u64,
+        parts: &[NamedPart],
+        folder: &FolderView,
+        turn: &mut Turn,
+    ) {
+        let stored = |(_, content, part): &NamedPart| {
+            let key = self.log.ledger.key_of(content).or(self.listed_keys.get(content).copied());
+            StoredPart { key: key.unwrap_or_default(), content: *content, part: *part }
+        };
+        let task = Task::Fetch { request, parts: parts.iter().map(stored).collect() };
+        self.start(folder, Purpose::Fetch(request), task, turn);
     }
 
-    /// The link to a peer is down, or was replaced.
-    pub(super) fn replica_unlinked(&mut self, peer: &NodeId, turn: &mut Turn) {
-        self.on_replica(peer, |folder, replica| folder.disconnect(replica, turn));
+    pub fn job_ended(
+        &mut self,
+        number: u64,
+        result: Result<Done, ReplicaError>,
+        folder: &FolderView,
+        turn: &mut Turn,
+    ) -> Option<Delivery> {
+        match (self.jobs.remove(&number)?, result) {
+            (Purpose::Fetch(request), _) => return Some(Delivery::Fetch(request)),
+            (Purpose::History, Ok(Done::History(all))) => {
+                return Some(Delivery::History(Some(all)));
+            }
+            (Purpose::History, _) => return Some(Delivery::History(None)),
+            (Purpose::Read, Err(error)) => self.read_failed(folder, error, turn),
+            (purpose, Err(error)) => self.write_failed(&purpose, error, turn),
+            (purpose, Ok(Done::Log(page))) => {
+                if purpose == Purpose::Append {
+                    self.appended(turn);
+                }
+                self.log_read(folder, *page, turn);
+            }
+            (Purpose::Upload { paths, .. }, Ok(Done::Uploaded(results))) => {
+                self.uploaded(folder, paths, results)
+            }
+            (_, Ok(done)) => self.audited(folder, done, turn),
+        }
+        None
     }
 
-    fn start(&self, replica: &mut Replica, purpose: Purpose, task: Task, turn: &mut Turn) -> u64 {
+    fn start(&mut self, folder: &FolderView, purpose: Purpose, task: Task, turn: &mut Turn) -> u64 {
         let number = turn.next_number();
-        replica.jobs.insert(number, purpose);
+        self.jobs.insert(number, purpose);
         turn.out.push(Effect::ReplicaJob(Box::new(ReplicaJob {
             number,
-            replica: replica.id,
-            key: self.key,
+            replica: self.id,
+            key: *folder.key,
             task,
-            name: self.name.clone(),
-            listed: replica.listed,
-            keyring: replica.keyring.clone(),
+            name: folder.name.to_owned(),
+            listed: self.listed,
+            keyring: self.keyring.clone(),
         })));
         number
     }
 
-    /// Turns a request of the puller to a stand-in into a job.
-    pub fn fetch_from_replica(
-        &mut self,
-        request: (NodeId, u64),
-        parts: &[NamedPart],
-        turn: &mut Turn,
-    ) {
-        self.on_replica(&stand_in(&request.0), |folder, replica| {
-            let stored = |(_, content, part): &NamedPart| StoredPart {
-                key: replica
-                    .log
-                    .ledger
-                    .key_of(content)
-                    .or(replica.listed_keys.get(content).copied())
-                    .unwrap_or_default(),
-                content: *content,
-                part: *part,
-            };
-            let task = Task::Fetch { request, parts: parts.iter().map(stored).collect() };
-            folder.start(replica, Purpose::Fetch(request.1), task, turn);
-        });
-    }
-
-    /// The puller has given up a request.
-    pub fn cancel_fetch(&mut self, (source, request): (NodeId, u64), turn: &mut Turn) {
-        if let Some(replica) = self.replicas.all.get_mut(&stand_in(&source)) {
-            replica.cancel(|purpose| *purpose == Purpose::Fetch(request), turn);
-        }
-    }
-
-    /// Asks a source for its versions. Returns the number of the query; none if it cannot be asked now.
-    pub(super) fn ask_replica(
-        &mut self,
-        source: &NodeId,
-        path: &FolderPath,
-        turn: &mut Turn,
-    ) -> Option<u64> {
-        let id = self.replicas.is_source(source).then(|| stand_in(source))?;
-        self.on_replica(&id, |folder, replica| {
-            folder.start(replica, Purpose::History, Task::History(path.clone(), turn.unix_ms), turn)
-        })
-    }
-
-    /// A job has ended. If it was a fetch, returns the puller's request.
-    pub fn replica_job_ended(
-        &mut self,
-        id: &NodeId,
-        number: u64,
-        result: Result<Done, ReplicaError>,
-        turn: &mut Turn,
-    ) -> Option<(NodeId, u64)> {
-        self.on_replica(id, |folder, replica| {
-            match (replica.jobs.remove(&number)?, result) {
-                (Purpose::Fetch(request), _) => return Some((stand_in(id), request)),
-                (Purpose::History, result) => folder.history_listed(replica, number, result, turn),
-                (Purpose::Read, Err(error)) => folder.read_failed(replica, error, turn),
-                (purpose, Err(error)) => replica.write_failed(&purpose, error, turn),
-                (purpose, Ok(Done::Log(page))) => {
-                    if purpose == Purpose::Append {
-                        replica.appended(turn);
-                    }
-                    folder.log_read(replica, *page, turn);
-                }
-                (Purpose::Upload { paths, .. }, Ok(Done::Uploaded(results))) => {
-                    folder.uploaded(replica, paths, results, turn)
-                }
-                (_, Ok(done)) => folder.audited(replica, done, turn),
-            }
-            None
-        })?
-    }
-
     /// Whether something must pass between this node and a replica now.
-    fn has_business(&self, replica: &Replica, now: Time) -> bool {
-        let uploads = self.writes_replicas()
-            && replica.writing.at <= now
-            && !self.is_locked(replica)
-            && (replica.audit.is_some()
-                || self.obstacle(replica).is_none()
-                    && (replica.comparison.has_uploads() || !replica.outgoing.ready.is_empty()));
-        let is_due = replica.is_stale
-            || replica.comparison.incoming() > 0
-            || !replica.commands.is_empty()
-            || uploads;
-        self.phase == Phase::Running && !replica.is_older && replica.reading.at <= now && is_due
-    }
-
-    /// The replicas to which a link is needed.
-    pub(super) fn replica_demands(&self, now: Time) -> impl Iterator<Item = (NodeId, Urgency)> {
-        let due = self
-            .replicas
-            .all
-            .values()
-            .filter(move |replica| replica.is_reachable && self.has_business(replica, now));
-        due.map(|replica| (replica.id, Urgency::Change))
-    }
-
-    /// How much the link to a peer is needed, if it is a replica.
-    pub(super) fn replica_need(&self, peer: &NodeId, now: Time) -> Option<Need> {
-        let replica = self.replicas.all.get(peer)?;
-        let is_busy =
-            !replica.jobs.is_empty() || self.has_business(replica, now) || self.wants.len() > 0;
-        Some(match is_busy {
-            _ if !self.jobs.is_empty() || !replica.commands.is_empty() => Need::Job,
-            true => Need::Sync,
-            false => Need::Nothing,
-        })
-    }
-
-    pub(super) fn next_for_replicas(&self, now: Time) -> Option<Time> {
-        let times = self.replicas.all.values().flat_map(|replica| {
-            let compares = self.replicas.is_touched()
-                || replica.log.is_at_end && !replica.comparison.is_done();
-            let waits = [
-                replica.poll_at,
-                replica.reading.at,
-                replica.writing.at,
-                replica.outgoing.skipped.at,
-                replica.outgoing.grants_at,
-            ];
-            let deadlines = replica
-                .commands
-                .iter()
-                .map(|waiting| waiting.until)
-                .chain(replica.spacing.next_due());
-            waits.into_iter().chain(deadlines).chain(compares.then(|| now + BREATH))
-        });
-        times.filter(|at| *at > now).min()
+    fn has_business(&self, folder: &FolderView, now: Time) -> bool {
+        let uploads = folder.writes_replicas()
+            && self.writing.at <= now
+            && !self.is_locked(folder)
+            && (self.audit.is_some()
+                || self.obstacle(folder).is_none()
+                    && (self.comparison.has_uploads() || !self.outgoing.ready.is_empty()));
+        let is_due =
+            self.is_stale || self.comparison.incoming() > 0 || !self.commands.is_empty() || uploads;
+        *folder.phase == Phase::Running && !self.is_older && self.reading.at <= now && is_due
     }
 }

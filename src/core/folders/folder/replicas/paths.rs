@@ -5,16 +5,15 @@
 
 use std::collections::BTreeMap;
 
-use super::{Replica, stand_in};
+use super::{Errand, Replica};
+use crate::folders::Holder;
 use crate::folders::entry::{Entry, Kind, Verdict};
-use crate::folders::folder::wants::Origin;
-use crate::folders::folder::{Folder, Turn};
+use crate::folders::folder::{FolderView, Turn};
 use crate::folders::index::{FolderPath, Row, Seen};
 use crate::folders::member::Priority;
 use crate::folders::packed::PackedMap;
 use crate::folders::replica::ledger::Slot;
 use crate::folders::replica::record::Condition;
-use crate::mesh::NodeId;
 
 /// Maximum number of paths that are compared in one turn.
 const COMPARED_AT_ONCE: usize = 2_048;
@@ -39,6 +38,17 @@ pub(super) enum Step {
     Ask,
     /// The replica has lost the content of a later change. An older version must not pass for it.
     Lost,
+}
+
+/// What a replica's log changes in the folder.
+#[derive(Debug)]
+pub(in crate::folders::folder) enum Change {
+    /// The puller should fetch this entry.
+    Take(FolderPath, Entry),
+    /// The same for the conflict copy of a loser.
+    Copy(FolderPath, Entry),
+    /// This row descends from a loser, whose copy is here.
+    Absorb(FolderPath, Row),
 }
 
 /// Paths in the order of their ranks. A path may be queued twice, so its step is worked out again when it is taken.
@@ -114,16 +124,16 @@ fn mark(set: &mut PackedMap, path: &str, is_member: bool) {
     };
 }
 
-impl Folder {
-    pub(super) fn step(&self, replica: &Replica, path: &str) -> Step {
-        let row = self.index.get(path).filter(Row::is_shared);
-        let Some(slot) = replica.log.ledger.get(path) else {
+impl Replica {
+    pub(super) fn step(&self, folder: &FolderView, path: &str) -> Step {
+        let row = folder.index.get(path).filter(Row::is_shared);
+        let Some(slot) = self.log.ledger.get(path) else {
             return row.map_or(Step::Nothing, Step::Upload);
         };
         let theirs = &slot.stored.entry;
-        let is_ignored = || self.is_ignored(path, theirs.kind == Kind::Directory);
+        let is_ignored = || folder.is_ignored(path, theirs.kind == Kind::Directory);
         if slot.stored.condition != Condition::Sound {
-            let is_implied = theirs.kind == Kind::Directory && self.index.has_below(path);
+            let is_implied = theirs.kind == Kind::Directory && folder.index.has_below(path);
             let is_news = !is_implied
                 && row.as_ref().map_or(theirs.kind.is_live(), |row| {
                     theirs.version > row.entry.version && theirs.kind != row.entry.kind
@@ -134,15 +144,15 @@ impl Folder {
                 _ => Step::Ask,
             };
         }
-        match (self.judge(path, theirs), row) {
+        match (folder.judge(path, theirs), row) {
             (Verdict::Keep, Some(row)) => {
-                let is_kept = || self.conflict_copy(path, theirs, &row.entry.kind).is_none();
+                let is_kept = || conflict_copy(folder, path, theirs, &row.entry.kind).is_none();
                 let descends = row.entry.version > theirs.version
                     || row.entry.version == theirs.version && is_kept();
                 // The author of the loser then makes the copy on its own disk.
                 let cannot_keep = || {
-                    self.conflict_copy(path, theirs, &row.entry.kind)
-                        .is_some_and(|copy| self.is_ignored(&copy, false))
+                    conflict_copy(folder, path, theirs, &row.entry.kind)
+                        .is_some_and(|copy| folder.is_ignored(&copy, false))
                 };
                 if descends || cannot_keep() {
                     Step::Upload(row)
@@ -151,8 +161,8 @@ impl Folder {
                 }
             }
             (Verdict::Take { .. }, _) if is_ignored() => Step::Nothing,
-            (Verdict::Take { .. }, None) if self.is_collected(theirs) => Step::Nothing,
-            (Verdict::Take { .. }, _) if self.is_displaced(replica, path, &slot) => {
+            (Verdict::Take { .. }, None) if folder.is_collected(theirs) => Step::Nothing,
+            (Verdict::Take { .. }, _) if self.is_displaced(folder, path, &slot) => {
                 Step::Absorb(slot.stored.entry)
             }
             (Verdict::Take { .. }, _) => Step::Take(slot.stored.entry),
@@ -160,18 +170,12 @@ impl Folder {
         }
     }
 
-    /// Where the copy of a loser must still be made.
-    fn conflict_copy(&self, path: &str, loser: &Entry, winner: &Kind) -> Option<FolderPath> {
-        let is_lost = loser.kind.has_content() && !loser.kind.is_like(winner);
-        is_lost.then(|| self.path_beside(path, &Seen::of(loser), &loser.by).ok())?
-    }
-
     /// Whether a file on the replica is in the place of a directory with files that its author did not know.
-    fn is_displaced(&self, replica: &Replica, path: &str, file: &Slot) -> bool {
+    fn is_displaced(&self, folder: &FolderView, path: &str, file: &Slot) -> bool {
         let is_later = |(path, row): (FolderPath, Row)| {
             row.stray.is_none()
                 && row.kind().is_live()
-                && replica.log.ledger.get(&path).is_none_or(|slot| {
+                && self.log.ledger.get(&path).is_none_or(|slot| {
                     match row.entry.judge(&slot.stored.entry) {
                         Verdict::Same => slot.number > file.number,
                         verdict => verdict == Verdict::Keep,
@@ -180,23 +184,22 @@ impl Folder {
         };
         let loser = &file.stored.entry;
         loser.kind.has_content()
-            && !self.receive_only
-            && self.index.starting_with(&format!("{path}/")).any(is_later)
-            && self
+            && !folder.receive_only
+            && folder.index.starting_with(&format!("{path}/")).any(is_later)
+            && folder
                 .index
                 .get(path)
                 .is_none_or(|row| row.stray.is_none() && !row.kind().has_content())
-            && self
-                .conflict_copy(path, loser, &Kind::Directory)
-                .is_none_or(|copy| !self.is_ignored(&copy, false))
+            && conflict_copy(folder, path, loser, &Kind::Directory)
+                .is_none_or(|copy| !folder.is_ignored(&copy, false))
     }
 
     /// Sorts some of the unchecked paths into the queues. This goes on while the replica is offline.
-    pub(super) fn compare_paths(&mut self, replica: &mut Replica, turn: &mut Turn) {
-        if !replica.log.is_at_end {
+    pub fn compare_paths(&mut self, folder: &FolderView) {
+        if !self.log.is_at_end {
             return;
         }
-        let comparison = &mut replica.comparison;
+        let comparison = &mut self.comparison;
         let is_edit = comparison.sweep.is_none() && comparison.unchecked.len() <= EDIT_MAX;
         let unchecked =
             std::iter::from_fn(|| comparison.unchecked.pop_first()).take(COMPARED_AT_ONCE);
@@ -206,9 +209,9 @@ impl Folder {
         {
             let more: Vec<FolderPath> = match &sweep {
                 Sweep::Index(last) => {
-                    self.index.after(last).map(|(path, _)| path).take(COMPARED_AT_ONCE).collect()
+                    folder.index.after(last).map(|(path, _)| path).take(COMPARED_AT_ONCE).collect()
                 }
-                Sweep::Ledger(last) => replica
+                Sweep::Ledger(last) => self
                     .log
                     .ledger
                     .after(last)
@@ -225,26 +228,20 @@ impl Folder {
             paths.extend(more);
         }
         for path in paths {
-            self.compare_path(replica, &path, is_edit, turn);
+            self.compare_path(folder, &path, is_edit);
         }
     }
 
-    fn compare_path(
-        &mut self,
-        replica: &mut Replica,
-        path: &FolderPath,
-        is_edit: bool,
-        turn: &mut Turn,
-    ) {
-        let step = self.step(replica, path);
-        let comparison = &mut replica.comparison;
-        if self.wants.get(path).is_none()
+    fn compare_path(&mut self, folder: &FolderView, path: &FolderPath, is_edit: bool) {
+        let step = self.step(folder, path);
+        let comparison = &mut self.comparison;
+        if folder.wants.get(path).is_none()
             && let Some(original) = comparison.copies.remove(path)
         {
             comparison.touch(&original);
         }
         let is_behind = match &step {
-            Step::Take(theirs) => self.index.get(path).is_some_and(|row| {
+            Step::Take(theirs) => folder.index.get(path).is_some_and(|row| {
                 row.is_shared()
                     && theirs
                         .version
@@ -253,19 +250,24 @@ impl Folder {
             }),
             Step::Absorb(_) | Step::Upload(_) | Step::Lost => true,
             // Until the user decides, this node's file is not the one that a recovery gives.
-            Step::Ask => {
-                self.index.get(path).is_some_and(|row| row.is_shared() && row.kind().has_content())
-            }
+            Step::Ask => folder
+                .index
+                .get(path)
+                .is_some_and(|row| row.is_shared() && row.kind().has_content()),
             Step::Nothing => false,
         };
         mark(&mut comparison.behind, path, is_behind);
         mark(&mut comparison.disputed, path, step == Step::Ask);
         mark(&mut comparison.lost, path, step == Step::Lost);
         if !is_behind {
-            replica.outgoing.forget_skipped(path);
+            self.outgoing.forget_skipped(path);
         }
-        if !matches!(step, Step::Take(_)) && !comparison.copies.contains_key(path) {
-            self.withdraw(path, &replica.id, turn);
+        let holder = Holder::Replica(self.id);
+        if !matches!(step, Step::Take(_))
+            && !comparison.copies.contains_key(path)
+            && folder.wants.get(path).is_some_and(|want| want.holders.contains(&holder))
+        {
+            self.errands.push(Errand::Withdraw(path.clone()));
         }
         // Rules come first, then single edits, then the rest.
         let rank = |order: u8| if order == 0 || is_edit { order } else { order + 3 };
@@ -273,20 +275,21 @@ impl Folder {
             Step::Take(entry) | Step::Absorb(entry) => {
                 comparison.incoming.push(rank(Priority::of(path, &entry.kind) as u8), path)
             }
-            Step::Upload(Row { entry: Entry { kind, .. }, .. }) if self.writes_replicas() => {
+            Step::Upload(Row { entry: Entry { kind, .. }, .. }) if folder.writes_replicas() => {
                 // If an upload is interrupted, a moved file must not be missing at both of its paths.
                 let order = match Priority::of(path, &kind) {
                     Priority::Rules => 0,
                     Priority::File => 2,
                     Priority::Deletion
-                        if !self.index.has_below(path) && self.index.file_above(path).is_none() =>
+                        if !folder.index.has_below(path)
+                            && folder.index.file_above(path).is_none() =>
                     {
                         3
                     }
                     Priority::Directory | Priority::Deletion => 1,
                 };
                 let is_large = kind.content().is_some_and(|content| {
-                    content.bytes > LARGE_BYTES && replica.log.ledger.key_of(&content).is_none()
+                    content.bytes > LARGE_BYTES && self.log.ledger.key_of(&content).is_none()
                 });
                 let queue = if is_large { &mut comparison.large } else { &mut comparison.small };
                 queue.push(rank(order), path);
@@ -295,72 +298,76 @@ impl Folder {
         }
     }
 
-    /// A replica does not offer the wanted entry of a path any more.
-    fn withdraw(&mut self, path: &FolderPath, replica: &NodeId, turn: &mut Turn) {
-        if let Some(want) = self.wants.get_mut(path)
-            && want.origin == Origin::Remote
-            && !want.is_applying()
-            && want.remove_holder(&stand_in(replica))
-            && want.holders.is_empty()
-        {
-            self.drop_want(path, turn);
-            self.recheck(turn);
-        }
+    /// Whether the changes that it has are so few that they count as a single edit.
+    pub fn has_single_edit(&self) -> bool {
+        self.comparison.incoming() <= EDIT_MAX
     }
 
-    /// Hands the puller what it has room for.
-    pub(super) fn take_changes(&mut self, replica: &mut Replica, turn: &mut Turn) {
-        let is_edit = replica.comparison.incoming() <= EDIT_MAX;
-        while (self.wants_under_way() < TAKEN_MAX || replica.comparison.incoming.has_rules())
-            && let Some(path) = replica.comparison.incoming.pop()
+    /// The next change, if the puller has room for it.
+    pub fn next_change(&mut self, folder: &FolderView, turn: &Turn) -> Option<Change> {
+        while (folder.wants.under_way() < TAKEN_MAX || self.comparison.incoming.has_rules())
+            && let Some(path) = self.comparison.incoming.pop()
         {
-            match self.step(replica, &path) {
+            match self.step(folder, &path) {
                 // Offering it again would end the pause after a failure.
                 Step::Take(entry)
-                    if self.wants.get(&path).is_some_and(|want| {
-                        want.entry == entry && want.holders.contains(&stand_in(&replica.id))
+                    if folder.wants.get(&path).is_some_and(|want| {
+                        want.entry == entry && want.holders.contains(&Holder::Replica(self.id))
                     }) => {}
-                Step::Take(entry) => {
-                    self.offered(&stand_in(&replica.id), &path, entry, turn);
-                    if is_edit { self.expedite(&path) } else { self.moves.expect_more(turn.now) }
+                Step::Take(entry) => return Some(Change::Take(path, entry)),
+                Step::Absorb(loser) if !folder.receive_only => {
+                    if let Some(change) = self.absorb(folder, path, loser, turn) {
+                        return Some(change);
+                    }
                 }
-                Step::Absorb(loser) if !self.receive_only => {
-                    self.absorb(replica, &path, loser, turn)
-                }
-                Step::Upload(_) => replica.comparison.touch(&path),
+                Step::Upload(_) => self.comparison.touch(&path),
                 Step::Absorb(_) | Step::Nothing | Step::Ask | Step::Lost => {}
             }
         }
+        None
     }
 
     /// Fetches the conflict copy of a loser. Once that is here, makes this node's entry descend from the loser.
-    fn absorb(&mut self, replica: &mut Replica, path: &FolderPath, loser: Entry, turn: &mut Turn) {
-        let row = self.index.get(path);
-        if let Some(copy) = self.conflict_copy(
-            path,
-            &loser,
-            row.as_ref().map_or(&Kind::Deleted, |row| &row.entry.kind),
-        ) {
-            if self.wants.get(&copy).is_none() {
-                let entry = Entry {
-                    by: loser.by.clone(),
-                    ..turn.successor(self.index.get(&copy).as_ref(), Seen::of(&loser))
-                };
-                self.offered(&stand_in(&replica.id), &copy, entry, turn);
-            }
-            replica.comparison.copies.insert(copy, path.clone());
-        } else if !self.wants.is_applying(path) {
-            let row = match row {
-                Some(row) if self.judge(path, &loser) == Verdict::Keep => {
-                    Row { entry: row.entry.over(&loser), ..row }
-                }
-                Some(row) => Row::new(
-                    turn.entry(&loser.version.joined(&row.entry.version), row.seen()),
-                    row.stamp,
-                ),
-                None => Row::new(turn.entry(&loser.version, Seen::deleted(turn.unix_ms)), None),
-            };
-            self.put(path, row, turn);
+    fn absorb(
+        &mut self,
+        folder: &FolderView,
+        path: FolderPath,
+        loser: Entry,
+        turn: &Turn,
+    ) -> Option<Change> {
+        let row = folder.index.get(&path);
+        let winner = row.as_ref().map_or(&Kind::Deleted, |row| &row.entry.kind);
+        if let Some(copy) = conflict_copy(folder, &path, &loser, winner) {
+            self.comparison.copies.insert(copy.clone(), path);
+            return folder.wants.get(&copy).is_none().then(|| {
+                let entry = turn.successor(folder.index.get(&copy).as_ref(), Seen::of(&loser));
+                Change::Copy(copy, Entry { by: loser.by, ..entry })
+            });
         }
+        if folder.wants.is_applying(&path) {
+            return None;
+        }
+        let row = match row {
+            Some(row) if folder.judge(&path, &loser) == Verdict::Keep => {
+                Row { entry: row.entry.over(&loser), ..row }
+            }
+            Some(row) => Row::new(
+                turn.entry(&loser.version.joined(&row.entry.version), row.seen()),
+                row.stamp,
+            ),
+            None => Row::new(turn.entry(&loser.version, Seen::deleted(turn.unix_ms)), None),
+        };
+        Some(Change::Absorb(path, row))
     }
+}
+
+/// Where the copy of a loser must still be made.
+fn conflict_copy(
+    folder: &FolderView,
+    path: &str,
+    loser: &Entry,
+    winner: &Kind,
+) -> Option<FolderPath> {
+    let is_lost = loser.kind.has_content() && !loser.kind.is_like(winner);
+    is_lost.then(|| folder.path_beside(path, &Seen::of(loser), &loser.by).ok())?
 }

@@ -4,20 +4,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Purpose, Replica, Retry, stand_in};
-use crate::folders::event::{Effect, Reader};
-use crate::folders::folder::{Folder, Turn};
+use super::{Errand, Purpose, Replica, Retry};
+use crate::folders::event::Effect;
+use crate::folders::folder::{FolderView, Turn};
 use crate::folders::frame::MEMBERS_MAX;
-use crate::folders::history::Fate;
+use crate::folders::history::{Fate, Listed};
 use crate::folders::problem::FolderProblem;
-use crate::folders::replica::job::{Done, LogPage, LoggedVersion, Task};
+use crate::folders::replica::job::{LogPage, LoggedVersion, Task};
 use crate::folders::replica::ledger::{Ledger, Slot};
 use crate::folders::replica::log::{OpenRecord, Position};
 use crate::folders::replica::protocol::ReplicaError;
 use crate::folders::replica::record::{Condition, LogHead};
 use crate::folders::replica::status::{Incident, ReplicaTrouble};
 use crate::mesh::NodeId;
-use crate::mesh::access::FolderRole;
 
 /// How often a log is read without a cause. A linked replica reports new records by itself.
 const POLL_EVERY: Duration = Duration::from_secs(300);
@@ -97,245 +96,212 @@ impl LogView {
     }
 }
 
-impl Folder {
-    /// Whether a device's records count. That it has the `Write` key is proved by their other signature.
-    pub(in crate::folders::folder) fn trusts_signer(&self, id: &NodeId) -> bool {
-        FolderRole::Write == if *id == self.me { self.own_role } else { self.role(id) }
-    }
-
-    pub(super) fn read_log(&mut self, replica: &mut Replica, turn: &mut Turn) {
-        if replica.poll_at <= turn.now {
-            let saves_power = turn.graph.saves_power_with(&replica.id);
-            replica.poll_at =
-                turn.now + if saves_power { LOW_POWER_POLL_EVERY } else { POLL_EVERY };
-            replica.is_stale = true;
+impl Replica {
+    pub fn read_log(&mut self, folder: &FolderView, turn: &mut Turn) {
+        if self.poll_at <= turn.now {
+            let saves_power = turn.graph.saves_power_with(&self.id);
+            self.poll_at = turn.now + if saves_power { LOW_POWER_POLL_EVERY } else { POLL_EVERY };
+            self.is_stale = true;
             // The records may have come back.
-            if replica.log.doubt() == Some(ReplicaError::Incomplete)
-                && replica.is_linked
-                && replica.audit.is_none()
+            if self.log.doubt() == Some(ReplicaError::Incomplete)
+                && self.is_linked
+                && self.audit.is_none()
             {
-                replica.restart(turn);
+                self.restart(turn);
             }
             // This keeps a direct link, and dials a replica that the mesh does not reach.
-            if !replica.is_reachable || turn.direct.contains(&replica.id) {
-                turn.out.push(Effect::NeedLink { peer: replica.id });
+            if !self.is_reachable || turn.direct.contains(&self.id) {
+                turn.out.push(Effect::NeedLink { peer: self.id });
             }
         }
-        if replica.is_linked
-            && replica.is_stale
-            && replica.reading.at <= turn.now
-            && !replica.uses_log()
-        {
-            replica.is_stale = false;
+        if self.is_linked && self.is_stale && self.reading.at <= turn.now && !self.uses_log() {
+            self.is_stale = false;
             let task = Task::Read {
-                from: replica.log.position,
-                seen: replica.memo.seen,
-                with_history: replica.log.gap_end.is_some() || replica.needs_old_keys(),
-                audits: replica.audit.is_some(),
-                code: replica.code().filter(|_| replica.log.position.is_none()),
+                from: self.log.position,
+                seen: self.memo.seen,
+                with_history: self.log.gap_end.is_some() || self.needs_old_keys(),
+                audits: self.audit.is_some(),
+                code: self.code().filter(|_| self.log.position.is_none()),
             };
-            self.start(replica, Purpose::Read, task, turn);
+            self.start(folder, Purpose::Read, task, turn);
         }
     }
 
     pub(super) fn read_failed(
         &mut self,
-        replica: &mut Replica,
+        folder: &FolderView,
         error: ReplicaError,
         turn: &mut Turn,
     ) {
-        replica.is_stale = true;
+        self.is_stale = true;
         if error == ReplicaError::RolledBack {
-            replica.memo.seen = LogHead::default();
-            replica.memo.backlog = None;
-            replica.restart(turn);
-            self.note_incident(replica, Incident::RolledBack, turn);
-            replica.reading.postpone(turn.now);
+            self.memo.seen = LogHead::default();
+            self.memo.backlog = None;
+            self.restart(turn);
+            self.note_incident(folder, Incident::RolledBack, turn);
+            self.reading.postpone(turn.now);
         } else {
-            replica.fail_commands(&error, turn);
-            replica.reading.fail(error, turn.now);
+            self.fail_commands(&error, turn);
+            self.reading.fail(error, turn.now);
         }
-        self.disconnect(replica, turn);
+        self.disconnect(turn);
     }
 
     pub(super) fn note_incident(
         &mut self,
-        replica: &mut Replica,
+        folder: &FolderView,
         incident: Incident,
         turn: &mut Turn,
     ) {
-        if replica.memo.incident.replace(incident) != Some(incident) {
-            self.warn(
-                FolderProblem::Replica(self.name_of(replica), ReplicaTrouble::Incident(incident)),
+        if self.memo.incident.replace(incident) != Some(incident) {
+            folder.warn(
+                FolderProblem::Replica(self.name_of(folder), ReplicaTrouble::Incident(incident)),
                 turn,
             );
-            self.state_changed(turn.now);
+            self.errands.push(Errand::Save);
         }
     }
 
-    fn note_damaged_log(&mut self, replica: &mut Replica, turn: &mut Turn) {
-        self.note_incident(replica, Incident::Damaged, turn);
-        replica.audit.iter_mut().for_each(|audit| audit.report.log_repaired = true);
+    fn note_damaged_log(&mut self, folder: &FolderView, turn: &mut Turn) {
+        self.note_incident(folder, Incident::Damaged, turn);
+        self.audit.iter_mut().for_each(|audit| audit.report.log_repaired = true);
     }
 
-    pub(super) fn log_read(&mut self, replica: &mut Replica, page: LogPage, turn: &mut Turn) {
+    pub(super) fn log_read(&mut self, folder: &FolderView, page: LogPage, turn: &mut Turn) {
         let LogPage { summary, keyring, position, records, lacking, was_refilled } = page;
-        let opens_more = keyring.keys.len() > replica.keyring.keys.len()
-            && !(replica.log.is_whole() && position.is_whole())
-            && position.whole_from > replica.log.given_up;
-        replica.outgoing.has_granted &= keyring.latest == replica.keyring.latest;
-        replica.keyring = Arc::new(keyring);
-        replica.reading = Retry::default();
-        if let Some((_, old)) = replica.memo.contact.replace((turn.unix_ms, summary)) {
+        let opens_more = keyring.keys.len() > self.keyring.keys.len()
+            && !(self.log.is_whole() && position.is_whole())
+            && position.whole_from > self.log.given_up;
+        self.outgoing.has_granted &= keyring.latest == self.keyring.latest;
+        self.keyring = Arc::new(keyring);
+        self.reading = Retry::default();
+        if let Some((_, old)) = self.memo.contact.replace((turn.unix_ms, summary)) {
             if old.room < summary.room {
-                replica.outgoing.skipped.at = turn.now;
+                self.outgoing.skipped.at = turn.now;
             }
             // The replica has repaired itself.
             if old.damaged_ms < summary.damaged_ms && old.missing == 0 && summary.missing == 0 {
-                self.note_incident(replica, Incident::Damaged, turn);
+                self.note_incident(folder, Incident::Damaged, turn);
             }
         }
         if was_refilled {
-            self.note_damaged_log(replica, turn);
+            self.note_damaged_log(folder, turn);
         }
         if opens_more {
-            return replica.restart(turn);
+            return self.restart(turn);
         }
-        if !records.is_empty() && replica.writing.error.is_none() {
-            replica.writing = Retry::default();
+        if !records.is_empty() && self.writing.error.is_none() {
+            self.writing = Retry::default();
         }
         for record in records {
             let at_ms = turn.unix_ms.saturating_sub(summary.now_ms.saturating_sub(record.at_ms));
-            self.follow_record(replica, record, at_ms, turn);
+            self.follow_record(folder, record, at_ms);
         }
-        replica.log.lacking = replica.log.lacking.max(lacking);
-        if replica.log.position.replace(position).is_none_or(|old| old.base < position.base) {
+        self.log.lacking = self.log.lacking.max(lacking);
+        if self.log.position.replace(position).is_none_or(|old| old.base < position.base) {
             // A checkpoint with a gap may have repeated any of the earlier states.
             if position.is_whole() {
-                for path in replica.log.ledger.rebase(position.base, replica.needs_old_keys()) {
-                    replica.comparison.touch(&path);
+                for path in self.log.ledger.rebase(position.base, self.needs_old_keys()) {
+                    self.comparison.touch(&path);
                 }
             }
-            replica.outgoing.checkpoint = None;
+            self.outgoing.checkpoint = None;
             // Members that begin to read at the base need a new confirmation.
-            replica
-                .log
+            self.log
                 .confirmations
-                .retain(|id, last| *id != self.me || last.number >= position.base);
+                .retain(|id, last| id != folder.me || last.number >= position.base);
         }
-        if position.head.next >= replica.memo.seen.next && position.head != replica.memo.seen {
-            replica.memo.seen = position.head;
-            self.state_changed(turn.now);
+        if position.head.next >= self.memo.seen.next && position.head != self.memo.seen {
+            self.memo.seen = position.head;
+            self.errands.push(Errand::Save);
         }
-        replica.log.is_at_end = position.head.next >= summary.head.next;
-        if !replica.log.is_at_end {
-            replica.is_stale = true;
+        self.log.is_at_end = position.head.next >= summary.head.next;
+        if !self.log.is_at_end {
+            self.is_stale = true;
             return;
         }
-        if !position.is_whole() && replica.log.gap_end.is_none() && !self.is_locked(replica) {
-            replica.restart(turn);
-            replica.log.gap_end = Some(position.whole_from);
+        if !position.is_whole() && self.log.gap_end.is_none() && !self.is_locked(folder) {
+            self.restart(turn);
+            self.log.gap_end = Some(position.whole_from);
             return;
         }
-        if !std::mem::replace(&mut replica.log.was_read, true) {
-            replica.comparison.sweep();
+        if !std::mem::replace(&mut self.log.was_read, true) {
+            self.comparison.sweep();
         }
-        if replica.log.is_damaged() && (position.is_whole() || !position.is_undecryptable) {
-            self.note_damaged_log(replica, turn);
+        if self.log.is_damaged() && (position.is_whole() || !position.is_undecryptable) {
+            self.note_damaged_log(folder, turn);
         }
-        self.connect(replica, turn);
+        self.connect();
     }
 
     /// `at_ms`: the time of the record by this node's clock.
-    fn follow_record(
-        &mut self,
-        replica: &mut Replica,
-        record: OpenRecord,
-        at_ms: u64,
-        turn: &mut Turn,
-    ) {
+    fn follow_record(&mut self, folder: &FolderView, record: OpenRecord, at_ms: u64) {
         let OpenRecord { number, signer, content, .. } = record;
-        let is_trusted = self.trusts_signer(&signer);
-        if is_trusted || replica.log.signers.len() < MEMBERS_MAX {
-            replica.log.signers.insert(signer, is_trusted);
+        let is_trusted = folder.trusts_signer(&signer);
+        if is_trusted || self.log.signers.len() < MEMBERS_MAX {
+            self.log.signers.insert(signer, is_trusted);
         }
         if is_trusted {
-            replica
-                .log
+            self.log
                 .confirmations
                 .insert(signer, Confirmation { digest: content.digest, number, at_ms });
-            replica.memo.heard_ms.insert(signer, at_ms);
-            replica.log.compared = None;
-            self.writer_named(signer, turn);
+            self.memo.heard_ms.insert(signer, at_ms);
+            self.log.compared = None;
+            self.errands.push(Errand::Writer(signer));
         }
         // An old log may have files whose deletion this node has forgotten.
-        let may_revive = self.state.horizon_ns.is_some()
-            && (replica.memo.incident == Some(Incident::RolledBack)
-                || replica.log.gap_end > Some(number))
-            && !replica.log.was_read;
-        replica.log.ledger.count_record();
+        let may_revive = folder.state.horizon_ns.is_some()
+            && (self.memo.incident == Some(Incident::RolledBack)
+                || self.log.gap_end > Some(number))
+            && !self.log.was_read;
+        self.log.ledger.count_record();
         for (path, mut stored) in content.changes.into_vec() {
             let revives =
-                may_revive && self.index.get(&path).is_none() && !self.is_ignored(&path, false);
+                may_revive && folder.index.get(&path).is_none() && !folder.is_ignored(&path, false);
             if stored.condition == Condition::Sound && (!is_trusted || revives) {
                 stored.condition = Condition::Unvouched;
             }
-            replica.log.ledger.set(&path, &Slot { number, stored }, record.at_ms);
-            replica.outgoing.ready.remove(&*path);
-            if replica.log.was_read {
-                replica.comparison.touch(&path);
+            self.log.ledger.set(&path, &Slot { number, stored }, record.at_ms);
+            self.outgoing.ready.remove(&*path);
+            if self.log.was_read {
+                self.comparison.touch(&path);
             }
         }
     }
 
     /// A writer that is out of reach has everything, if its last record has the digest of this index.
-    pub(super) fn follow_confirmations(&mut self, replica: &mut Replica, turn: &Turn) {
-        let digest = self.index.digest();
-        if replica.log.compared.replace((self.state.changes, digest))
-            == Some((self.state.changes, digest))
-        {
+    pub fn follow_confirmations(&mut self, folder: &FolderView) {
+        let (changes, digest) = (folder.state.changes, folder.index.digest());
+        if self.log.compared.replace((changes, digest)) == Some((changes, digest)) {
             return;
         }
-        for (id, last) in &replica.log.confirmations {
-            if !self.may_write(id) || self.members.contains_key(id) {
+        for (id, last) in &self.log.confirmations {
+            if !folder.may_write(id) || folder.members.contains_key(id) {
                 continue;
             }
-            let record = self.state.members.entry(*id).or_default();
-            let before = *record;
+            let before = folder.state.members.get(id).copied().unwrap_or_default();
+            let mut record = before;
             // What the member has said on a link since then counts more.
             if last.digest == digest && last.at_ms >= record.last_contact_ms {
                 record.backlog = Some(0);
-                record.changes = self.state.changes;
+                record.changes = changes;
             }
-            if *record != before {
-                self.state_changed(turn.now);
-            }
+            self.errands.push(Errand::Heard(*id, record));
+            self.errands.extend((record != before).then_some(Errand::Save));
         }
     }
 
-    /// A replica has listed its versions for a command.
-    pub(super) fn history_listed(
-        &mut self,
-        replica: &mut Replica,
-        query: u64,
-        result: Result<Done, ReplicaError>,
-        turn: &mut Turn,
-    ) {
-        let reader = Reader { peer: Some(stand_in(&replica.id)), query };
-        let Ok(Done::History(history)) = result else {
-            return self.listed(reader, 0, Err(String::new()), turn);
-        };
-        let now_ms = history.now_ms;
-        self.date_listing(query, &history, turn);
-        let mut versions = Vec::with_capacity(history.versions.len());
-        for LoggedVersion { listed, key, .. } in history.versions {
+    /// The versions that it has listed for a command. Their keys are kept for the restore.
+    pub fn versions(&mut self, logged: Vec<LoggedVersion>) -> Vec<Listed> {
+        let mut versions = Vec::with_capacity(logged.len());
+        for LoggedVersion { listed, key, .. } in logged {
             if let Some(content) = listed.record.seen.kind.content().filter(|_| listed.available) {
-                replica.log.ledger.note_key(&content, key);
-                replica.listed_keys.insert(content, key);
+                self.log.ledger.note_key(&content, key);
+                self.listed_keys.insert(content, key);
             }
             // What is not applied here can be restored like an earlier version.
             if listed.record.fate == Fate::Current
-                && replica.comparison.disputed.get(&listed.path).is_some()
+                && self.comparison.disputed.get(&listed.path).is_some()
             {
                 let mut earlier = listed.clone();
                 earlier.record.fate = Fate::Conflict;
@@ -344,6 +310,6 @@ impl Folder {
             }
             versions.push(listed);
         }
-        self.listed(reader, now_ms, Ok((versions, None)), turn);
+        versions
     }
 }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::{Purpose, Replica};
+use super::{Errand, Purpose, Replica};
 use crate::folders::entry::Content;
 use crate::folders::event::Answer;
 use crate::folders::folder::damage::MONTH_MS;
-use crate::folders::folder::{Folder, Turn};
+use crate::folders::folder::{FolderView, Turn};
 use crate::folders::index::FolderPath;
 use crate::folders::layout::Part;
 use crate::folders::replica::job::{Done, Flaw, StoredPart, Task};
@@ -68,26 +68,26 @@ impl Audit {
     }
 }
 
-impl Folder {
+impl Replica {
     /// Begins a verification if one is due, and takes it a step further.
-    pub(super) fn audit(&mut self, replica: &mut Replica, turn: &mut Turn) {
-        let Some((_, summary)) = replica.memo.contact else { return };
-        if !self.writes_replicas()
-            || self.is_locked(replica)
-            || turn.now < replica.writing.at
-            || replica.runs(&Purpose::Audit)
+    pub fn audit(&mut self, folder: &FolderView, turn: &mut Turn) {
+        let Some((_, summary)) = self.memo.contact else { return };
+        if !folder.writes_replicas()
+            || self.is_locked(folder)
+            || turn.now < self.writing.at
+            || self.runs(&Purpose::Audit)
         {
             return;
         }
-        let memo = &mut replica.memo;
+        let memo = &mut self.memo;
         let is_due =
             memo.scrubbing.is_some() || memo.scrubbed_ms.abs_diff(turn.unix_ms) >= MONTH_MS;
-        let mut audit = match replica.audit.take() {
+        let mut audit = match self.audit.take() {
             Some(audit) => audit,
             None if memo.damaged_ms != summary.damaged_ms => {
                 Audit::new(None, Depth::Presence, u64::MAX)
             }
-            None if is_due && !turn.graph.saves_power_with(&replica.id) => {
+            None if is_due && !turn.graph.saves_power_with(&self.id) => {
                 Audit::new(None, Depth::Sample, memo.scrubbing.unwrap_or(0))
             }
             None => return,
@@ -95,53 +95,53 @@ impl Folder {
         let mut task = match &audit.stage {
             Stage::Packs(from) => Some(Task::Scrub(*from)),
             Stage::Files(after) => {
-                let task = next_check(replica, &after.clone(), &mut audit, turn);
+                let task = next_check(self, &after.clone(), &mut audit, turn);
                 // A replica can purge only the versions from before the last checkpoint.
                 if task.is_none()
                     && audit.command.is_some()
-                    && replica.comparison.disputed.is_empty()
-                    && replica.log.ledger.has_replaced_much()
+                    && self.comparison.disputed.is_empty()
+                    && self.log.ledger.has_replaced_much()
                 {
-                    replica.outgoing.needs_checkpoint = true;
-                    self.write_replica(replica, turn);
+                    self.outgoing.needs_checkpoint = true;
+                    self.write_replica(folder, turn);
                 }
                 task
             }
-            Stage::Finished if !replica.is_reading() => {
-                return self.end_audit(replica, audit, turn);
+            Stage::Finished if !self.is_reading() => {
+                return self.end_audit(folder, audit, turn);
             }
             Stage::Repairs | Stage::Recount | Stage::Finished => None,
         };
-        let is_repaired = !replica.is_writing() && replica.comparison.is_done()
-            || self.obstacle(replica).is_some();
+        let is_repaired =
+            !self.is_writing() && self.comparison.is_done() || self.obstacle(folder).is_some();
         let is_sound = audit.damaged.is_empty()
-            && !replica.needs_checkpoint()
-            && replica.outgoing.checkpoint.is_none();
+            && !self.needs_checkpoint()
+            && self.outgoing.checkpoint.is_none();
         if matches!(audit.stage, Stage::Repairs | Stage::Recount) && (is_repaired || is_sound) {
             audit.stage = Stage::Recount;
             task = Some(Task::Scrub(u64::MAX));
         }
-        replica.audit = Some(audit);
+        self.audit = Some(audit);
         if let Some(task) = task {
-            self.start(replica, Purpose::Audit, task, turn);
+            self.start(folder, Purpose::Audit, task, turn);
         }
     }
 
-    pub(super) fn audited(&mut self, replica: &mut Replica, done: Done, turn: &mut Turn) {
-        let Some(audit) = &mut replica.audit else { return };
+    pub(super) fn audited(&mut self, folder: &FolderView, done: Done, turn: &mut Turn) {
+        let Some(audit) = &mut self.audit else { return };
         match done {
             Done::Scrubbed(_) if matches!(audit.stage, Stage::Recount) => {
                 audit.stage = Stage::Finished;
-                replica.is_stale = true;
+                self.is_stale = true;
             }
             Done::Scrubbed(Some(next)) => {
                 audit.stage = Stage::Packs(next);
-                replica.memo.scrubbing = Some(next);
-                self.state_changed(turn.now);
+                self.memo.scrubbing = Some(next);
+                self.errands.push(Errand::Save);
             }
             Done::Scrubbed(None) => {
                 audit.stage = Stage::Files("".into());
-                replica.restart(turn);
+                self.restart(turn);
             }
             Done::Checked(flaws) => {
                 let (files, last, decrypted) = std::mem::take(&mut audit.checking);
@@ -150,7 +150,7 @@ impl Folder {
                 for (path, content) in files {
                     audit.report.files += 1;
                     audit.report.bytes += content.bytes;
-                    let slot = replica.log.ledger.get(&path);
+                    let slot = self.log.ledger.get(&path);
                     let Some(slot) =
                         slot.filter(|slot| slot.stored.entry.kind.content() == Some(content))
                     else {
@@ -159,41 +159,28 @@ impl Folder {
                     let was_lost = slot.stored.condition == Condition::Lost;
                     let is_lost = flaws.contains_key(&content);
                     audit.damaged.extend((was_lost || is_lost).then(|| (path.clone(), content)));
-                    replica.outgoing.needs_new_key |=
+                    self.outgoing.needs_new_key |=
                         !was_lost && flaws.get(&content) == Some(&Flaw::Forged);
                     if was_lost != is_lost {
-                        replica.outgoing.amend(
+                        self.outgoing.amend(
                             path,
                             slot,
-                            if is_lost { Condition::Lost } else { self.regained() },
+                            if is_lost { Condition::Lost } else { regained(folder) },
                         );
                     }
                 }
                 if !flaws.is_empty() {
-                    self.note_incident(replica, Incident::Damaged, turn);
+                    self.note_incident(folder, Incident::Damaged, turn);
                 }
             }
             _ => debug_assert!(false, "a verification starts no other jobs"),
         }
     }
 
-    /// The condition of lost content that has come back. The mark has hidden who had written it.
-    fn regained(&self) -> Condition {
-        let distrusts = self.access.roster.iter().any(|roster| {
-            let mut restricted = roster.folders.keys().filter(|(folder, _)| *folder == self.id.0);
-            !roster.removed.is_empty() || restricted.any(|key| !roster.replicas.contains_key(key))
-        });
-        if distrusts { Condition::Unvouched } else { Condition::Sound }
-    }
-
-    fn end_audit(&mut self, replica: &mut Replica, audit: Audit, turn: &mut Turn) {
+    fn end_audit(&mut self, folder: &FolderView, audit: Audit, turn: &mut Turn) {
         let Audit { command, mut report, depth, damaged, .. } = audit;
         for (path, content) in damaged {
-            if replica
-                .log
-                .ledger
-                .get(&path)
-                .is_some_and(|slot| slot.stored.content() == Some(content))
+            if self.log.ledger.get(&path).is_some_and(|slot| slot.stored.content() == Some(content))
             {
                 report.repaired += 1;
             } else {
@@ -203,7 +190,7 @@ impl Folder {
                     .extend((report.lost_paths.len() < PATHS_SHOWN).then(|| path.to_string()));
             }
         }
-        let memo = &mut replica.memo;
+        let memo = &mut self.memo;
         if let Some((_, summary)) = memo.contact {
             report.missing = summary.missing;
             memo.damaged_ms = summary.damaged_ms;
@@ -211,18 +198,27 @@ impl Folder {
         if depth != Depth::Presence {
             memo.scrubbing = None;
             memo.scrubbed_ms = turn.unix_ms;
-            if !replica.log.is_damaged() {
+            if !self.log.is_damaged() {
                 memo.verified_ms = Some(turn.unix_ms);
             }
         }
-        self.state_changed(turn.now);
-        report.log_repaired &= !replica.log.is_damaged();
-        match (command, self.obstacle(replica)) {
-            (Some(job), None) => replica.answer(job, Answer::Verified(report), turn),
-            (Some(_), Some(obstacle)) => replica.fail_commands(&obstacle, turn),
+        self.errands.push(Errand::Save);
+        report.log_repaired &= !self.log.is_damaged();
+        match (command, self.obstacle(folder)) {
+            (Some(job), None) => self.answer(job, Answer::Verified(report), turn),
+            (Some(_), Some(obstacle)) => self.fail_commands(&obstacle, turn),
             (None, _) => {}
         }
     }
+}
+
+/// The condition of lost content that has come back. The mark has hidden who had written it.
+fn regained(folder: &FolderView) -> Condition {
+    let distrusts = folder.access.roster.iter().any(|roster| {
+        let mut restricted = roster.folders.keys().filter(|(of, _)| *of == folder.id.0);
+        !roster.removed.is_empty() || restricted.any(|key| !roster.replicas.contains_key(key))
+    });
+    if distrusts { Condition::Unvouched } else { Condition::Sound }
 }
 
 /// The job for the next paths; none after the last one.

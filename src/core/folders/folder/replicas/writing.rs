@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 
 use super::paths::{LARGE_BYTES, Step};
-use super::{Purpose, Replica, Retry};
+use super::{Errand, Purpose, Replica, Retry};
 use crate::folders::event::FileState;
-use crate::folders::folder::{Folder, Turn};
+use crate::folders::folder::{FolderView, Turn};
 use crate::folders::index::FolderPath;
 use crate::folders::packed::PackedMap;
 use crate::folders::replica::cipher::KeyId;
@@ -80,6 +80,25 @@ impl Outgoing {
     }
 }
 
+/// The changes of one record.
+#[derive(Debug, Default)]
+struct Changes {
+    list: Vec<PathChange>,
+    bytes: usize,
+}
+
+impl Changes {
+    fn is_full(&self) -> bool {
+        self.list.len() >= ITEMS_MAX || self.bytes >= CHANGES_BYTES
+    }
+
+    fn push(&mut self, path: &str, stored: StoredEntry) {
+        let change = (Text::first_of(path), stored);
+        self.bytes += encode(&change).len();
+        self.list.push(change);
+    }
+}
+
 impl Replica {
     pub(super) fn appended(&mut self, turn: &mut Turn) {
         let (checkpoint, has_new_key) = std::mem::take(&mut self.outgoing.appending);
@@ -122,41 +141,20 @@ impl Replica {
             || self.needs_checkpoint()
             || self.uses_log()
     }
-}
 
-/// The changes of one record.
-#[derive(Debug, Default)]
-struct Changes {
-    list: Vec<PathChange>,
-    bytes: usize,
-}
-
-impl Changes {
-    fn is_full(&self) -> bool {
-        self.list.len() >= ITEMS_MAX || self.bytes >= CHANGES_BYTES
-    }
-
-    fn push(&mut self, path: &str, stored: StoredEntry) {
-        let change = (Text::first_of(path), stored);
-        self.bytes += encode(&change).len();
-        self.list.push(change);
-    }
-}
-
-impl Folder {
-    pub(super) fn write_replica(&mut self, replica: &mut Replica, turn: &mut Turn) {
-        if !self.writes_replicas()
-            || turn.now < replica.writing.at
-            || self.obstacle(replica).is_some()
-            || !self.grant_keys(replica, turn)
+    pub fn write_replica(&mut self, folder: &FolderView, turn: &mut Turn) {
+        if !folder.writes_replicas()
+            || turn.now < self.writing.at
+            || self.obstacle(folder).is_some()
+            || !self.grant_keys(folder, turn)
         {
             return;
         }
         // New ignore rules may cover what is queued.
-        if self.wants.awaits_rules() {
+        if folder.wants.awaits_rules() {
             return;
         }
-        let Outgoing { unreadable, unfitting, skipped, .. } = &mut replica.outgoing;
+        let Outgoing { unreadable, unfitting, skipped, .. } = &mut self.outgoing;
         if unreadable.is_empty() && unfitting.is_empty() {
             *skipped = Retry::default();
         } else if skipped.at <= turn.now {
@@ -164,35 +162,32 @@ impl Folder {
             unreadable
                 .iter_from("")
                 .chain(unfitting.iter_from(""))
-                .for_each(|item| replica.comparison.touch(&item.path()));
+                .for_each(|item| self.comparison.touch(&item.path()));
         }
         for (large, most) in [(false, BATCHES_MAX), (true, 1)] {
             let is_alike = |purpose: &&Purpose| matches!(purpose, Purpose::Upload { is_large, .. } if *is_large == large);
-            while replica.jobs.values().filter(is_alike).count() < most
-                && replica.outgoing.ready.len() < ITEMS_MAX
-                && self.upload(replica, large, turn)
+            while self.jobs.values().filter(is_alike).count() < most
+                && self.outgoing.ready.len() < ITEMS_MAX
+                && self.upload(folder, large, turn)
             {}
         }
-        if !replica.uses_log() && !replica.is_stale {
-            self.append_changes(replica, turn);
+        if !self.uses_log() && !self.is_stale {
+            self.append_changes(folder, turn);
         }
     }
 
     /// Takes a batch from a queue. Returns whether there was any.
-    fn upload(&mut self, replica: &mut Replica, is_large: bool, turn: &mut Turn) -> bool {
+    fn upload(&mut self, folder: &FolderView, is_large: bool, turn: &mut Turn) -> bool {
         let mut paths = Vec::new();
         let mut files = Vec::new();
         let mut bytes = 0;
         while paths.len() < BATCH_MAX && bytes < LARGE_BYTES {
-            let queue = if is_large {
-                &mut replica.comparison.large
-            } else {
-                &mut replica.comparison.small
-            };
+            let queue =
+                if is_large { &mut self.comparison.large } else { &mut self.comparison.small };
             let Some(path) = queue.pop() else { break };
-            let is_under_way = replica.outgoing.uploading.contains_key(&path)
-                || replica.outgoing.ready.contains_key(&path);
-            let (Step::Upload(row), false) = (self.step(replica, &path), is_under_way) else {
+            let is_under_way = self.outgoing.uploading.contains_key(&path)
+                || self.outgoing.ready.contains_key(&path);
+            let (Step::Upload(row), false) = (self.step(folder, &path), is_under_way) else {
                 continue;
             };
             let stamp = row.stamp.filter(|_| row.kind().is_like(&row.entry.kind));
@@ -202,26 +197,26 @@ impl Folder {
                 condition: Condition::Sound,
             };
             if let Some(content) = stored.content() {
-                let known = replica.log.ledger.key_of(&content);
-                let is_edit = known.is_none() && replica.log.ledger.get(&path).is_some();
-                if is_edit && !replica.spacing.admits(&path, content, turn.now) {
+                let known = self.log.ledger.key_of(&content);
+                let is_edit = known.is_none() && self.log.ledger.get(&path).is_some();
+                if is_edit && !self.spacing.admits(&path, content, turn.now) {
                     continue;
                 }
                 bytes += if known.is_none() { content.bytes } else { 0 };
                 files.push((
-                    FileState { folder: self.id, path: path.clone(), content, stamp },
+                    FileState { folder: folder.id, path: path.clone(), content, stamp },
                     known,
                 ));
             }
-            let pending = Pending { stored, replaces: replica.log.ledger.get(&path), is_own: true };
-            replica.outgoing.uploading.insert(path.clone(), pending);
+            let pending = Pending { stored, replaces: self.log.ledger.get(&path), is_own: true };
+            self.outgoing.uploading.insert(path.clone(), pending);
             paths.push(path);
         }
         let has_any = !paths.is_empty();
         if files.is_empty() {
-            self.uploaded(replica, paths, Vec::new(), turn);
+            self.uploaded(folder, paths, Vec::new());
         } else {
-            self.start(replica, Purpose::Upload { is_large, paths }, Task::Upload(files), turn);
+            self.start(folder, Purpose::Upload { is_large, paths }, Task::Upload(files), turn);
         }
         has_any
     }
@@ -229,12 +224,11 @@ impl Folder {
     /// `results` has one item for each path with content.
     pub(super) fn uploaded(
         &mut self,
-        replica: &mut Replica,
+        folder: &FolderView,
         paths: Vec<FolderPath>,
         results: Vec<Result<KeyId, Skipped>>,
-        turn: &mut Turn,
     ) {
-        let outgoing = &mut replica.outgoing;
+        let outgoing = &mut self.outgoing;
         let mut results = results.into_iter();
         for path in paths {
             let Some(mut pending) = outgoing.uploading.remove(&path) else { continue };
@@ -245,44 +239,44 @@ impl Folder {
                     outgoing.ready.insert(path, pending);
                 }
                 Err(_)
-                    if self
+                    if folder
                         .index
                         .get(&path)
                         .is_none_or(|row| row.entry != pending.stored.entry) =>
                 {
-                    replica.comparison.touch(&path)
+                    self.comparison.touch(&path)
                 }
                 Err(Skipped::NoRoom) => _ = outgoing.unfitting.insert(&path, &[]),
                 Err(Skipped::Unreadable) => {
                     outgoing.unreadable.insert(&path, &[]);
-                    self.look(&path, turn);
+                    self.errands.push(Errand::Look(path));
                 }
             }
         }
     }
 
-    fn append_changes(&mut self, replica: &mut Replica, turn: &mut Turn) {
-        let Some(position) = replica.log.position else { return };
-        let ledger = &replica.log.ledger;
-        let outgoing = &mut replica.outgoing;
+    fn append_changes(&mut self, folder: &FolderView, turn: &mut Turn) {
+        let Some(position) = self.log.position else { return };
+        let ledger = &self.log.ledger;
+        let outgoing = &mut self.outgoing;
         let mut changes = Changes::default();
         outgoing.ready.retain(|path, pending| {
             if changes.is_full() {
                 return true;
             }
             let is_valid = ledger.get(path) == pending.replaces
-                && (!pending.is_own || self.index.get(path).is_some());
+                && (!pending.is_own || folder.index.get(path).is_some());
             if is_valid {
                 changes.push(path, pending.stored.clone())
             } else {
-                replica.comparison.touch(path)
+                self.comparison.touch(path)
             }
             is_valid
         });
         let mut base = position.base;
         let mut next = None;
         let loses = outgoing.ready.values().any(|one| one.stored.condition == Condition::Lost);
-        let whole = replica.log.whole_state().filter(|_| !loses);
+        let whole = self.log.whole_state().filter(|_| !loses);
         outgoing.checkpoint.take_if(|_| whole.is_none());
         if let Some((checkpoint, whole)) = outgoing.checkpoint.as_ref().zip(whole) {
             let mut slots = whole.ledger().after(&checkpoint.repeated);
@@ -291,7 +285,7 @@ impl Folder {
                 && let Some((path, Slot { number, stored })) = slots.next()
             {
                 let is_obsolete =
-                    self.index.get(&path).is_none() && self.is_collected(&stored.entry);
+                    folder.index.get(&path).is_none() && folder.is_collected(&stored.entry);
                 if number < checkpoint.base && !is_obsolete && !outgoing.ready.contains_key(&path) {
                     changes.push(&path, stored);
                 }
@@ -304,45 +298,47 @@ impl Folder {
         }
         if !changes.list.is_empty()
             || outgoing.checkpoint.is_some()
-            || self.owes_confirmation(replica)
+            || self.owes_confirmation(folder)
         {
             let draft = Draft {
                 changes: changes.list,
                 position,
                 base,
-                digest: self.index.digest(),
+                digest: folder.index.digest(),
                 grants: None,
             };
-            replica.outgoing.appending = (next, false);
-            self.start(replica, Purpose::Append, Task::Append(draft), turn);
-        } else if !replica.is_writing() && replica.audit.is_none() {
-            replica.writing = Retry::default();
+            self.outgoing.appending = (next, false);
+            self.start(folder, Purpose::Append, Task::Append(draft), turn);
+        } else if !self.is_writing() && self.audit.is_none() {
+            self.writing = Retry::default();
         }
     }
 
     /// Appends a key record, which begins a checkpoint if one is due.
-    pub(super) fn append_keys(&mut self, replica: &mut Replica, draft: Draft, turn: &mut Turn) {
-        let checkpoint = replica
+    pub(super) fn append_keys(&mut self, folder: &FolderView, draft: Draft, turn: &mut Turn) {
+        let checkpoint = self
             .needs_checkpoint()
             .then(|| Checkpoint { base: draft.position.head.next, repeated: "".into() });
-        replica.outgoing.appending =
+        self.outgoing.appending =
             (checkpoint, draft.grants.as_ref().is_some_and(|plan| plan.new_key));
-        self.start(replica, Purpose::Append, Task::Append(draft), turn);
+        self.start(folder, Purpose::Append, Task::Append(draft), turn);
     }
 
     /// Whether members without a link can learn only from the log that this node has their changes.
-    pub(super) fn owes_confirmation(&self, replica: &Replica) -> bool {
-        self.writes_replicas()
-            && self.wants.len() == 0
-            && replica.comparison.incoming() == 0
-            && replica.comparison.behind.is_empty()
-            && self.known().any(|id| {
-                !self.members.contains_key(&id) && self.has_joined(&id) && !self.is_excluded(&id)
+    pub(super) fn owes_confirmation(&self, folder: &FolderView) -> bool {
+        folder.writes_replicas()
+            && folder.wants.len() == 0
+            && self.comparison.incoming() == 0
+            && self.comparison.behind.is_empty()
+            && folder.known().any(|id| {
+                !folder.members.contains_key(&id)
+                    && folder.has_joined(&id)
+                    && !folder.is_excluded(&id)
             })
-            && replica
+            && self
                 .log
                 .confirmations
-                .get(&self.me)
-                .is_none_or(|last| last.digest != self.index.digest())
+                .get(folder.me)
+                .is_none_or(|last| last.digest != folder.index.digest())
     }
 }

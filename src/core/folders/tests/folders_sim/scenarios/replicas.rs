@@ -290,7 +290,7 @@ fn versions_that_only_the_replica_has_are_listed_and_restored_across_a_new_key()
         let [_, earlier] = &listed.versions[..] else { panic!("{listed:?}") };
         assert_eq!(
             (&earlier.kind, earlier.here, &earlier.holders[..]),
-            (&old, false, &[replica_id(0)][..])
+            (&old, false, &[kith_folders::folders::Holder::Replica(replica_id(0))][..])
         );
         world.ask(1, restore("x", Select::Previous)).unwrap();
         assert_eq!((&world.files(1)["x"], &world.recovered_files()["x"]), (&old, &old));

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use kith_folders::folders::Holder;
 use kith_folders::folders::delta::Slices;
 use kith_folders::folders::event::{
     Apply, Command, Effect, Event, FilePart, Limits, Obstacle, OpenFolder,
@@ -12,7 +13,7 @@ use kith_folders::folders::layout::Part;
 use kith_folders::folders::scan::{Notice, ScanReport, Scope};
 use kith_folders::folders::status::Stop;
 use kith_folders::folders::{Folders, LocalNode};
-use kith_folders::mesh::{ClockReading, Core, NodeId, Time};
+use kith_folders::mesh::{ClockReading, Core, Time};
 use kith_folders::pieces::frame::Reject;
 use kith_folders::wire::bounded::Text;
 
@@ -372,7 +373,7 @@ impl World {
     }
 
     /// A delta completes its piece, needs slices, or falls back to the whole piece.
-    fn store_part(&mut self, i: usize, peer: NodeId, wanted: FilePart, works: bool) -> Event {
+    fn store_part(&mut self, i: usize, peer: Holder, wanted: FilePart, works: bool) -> Event {
         let FilePart { folder, path, content, part } = wanted;
         let next = match (part, self.rng.below(3)) {
             (Part::Chunks(piece), 0) => Some(Part::Slices(piece, Slices([1, 0]))),

@@ -1,0 +1,178 @@
+//! Runs the replicas of a folder, and does their errands.
+
+use super::replicas::{Change, Delivery, Errand, Replica};
+use super::wants::Origin;
+use super::{Folder, FolderView, Miss, Turn, view};
+use crate::folders::Holder;
+use crate::folders::frame::NamedPart;
+use crate::folders::index::FolderPath;
+use crate::folders::replica::job::{Done, ReplicaHistory};
+use crate::folders::replica::protocol::ReplicaError;
+use crate::mesh::NodeId;
+
+impl Folder {
+    /// Runs a function on a replica, and then does its errands.
+    fn on_replica<T>(
+        &mut self,
+        id: &NodeId,
+        turn: &mut Turn,
+        run: impl FnOnce(&mut Replica, &FolderView, &mut Turn) -> T,
+    ) -> Option<T> {
+        let replica = self.replicas.get_mut(id)?;
+        let result = run(replica, &view!(self), turn);
+        for errand in replica.take_errands() {
+            self.do_errand(Holder::Replica(*id), errand, turn);
+        }
+        Some(result)
+    }
+
+    fn do_errand(&mut self, replica: Holder, errand: Errand, turn: &mut Turn) {
+        match errand {
+            Errand::Save => self.state_changed(turn.now),
+            Errand::Connected => {
+                turn.requests.allow_bundles(replica, false);
+                self.state_changed(turn.now);
+                self.wants.offer_reverts(replica);
+            }
+            Errand::Disconnected => {
+                for part in turn.requests.take_folder(replica, self.id, turn.out) {
+                    self.missed(&part, &replica, Miss::Lacks);
+                }
+                self.end_conversation(&replica, turn);
+                self.restores.restart_gathering(turn.now);
+            }
+            Errand::Withdraw(path) => self.withdraw(&path, &replica, turn),
+            Errand::Look(path) => self.look(&path, turn),
+            Errand::Writer(id) => self.writer_named(id, turn),
+            Errand::Heard(id, record) => _ = self.state.members.insert(id, record),
+        }
+    }
+
+    fn withdraw(&mut self, path: &FolderPath, replica: &Holder, turn: &mut Turn) {
+        if let Some(want) = self.wants.get_mut(path)
+            && want.origin == Origin::Remote
+            && !want.is_applying()
+            && want.remove_holder(replica)
+            && want.holders.is_empty()
+        {
+            self.drop_want(path, turn);
+            self.recheck(turn);
+        }
+    }
+
+    /// Follows the member list and the graph.
+    pub(super) fn follow_replicas(&mut self, turn: &mut Turn) {
+        for id in self.replicas.outdated(&self.view()) {
+            self.on_replica(&id, turn, |replica, _, turn| replica.stop(turn));
+            self.state.replicas.extend(self.replicas.remove(&id).map(|memo| (id, memo)));
+            self.state_changed(turn.now);
+        }
+        self.replicas.add_listed(&view!(self), turn.unix_ms);
+        for id in self.replicas.ids() {
+            if self.on_replica(&id, turn, Replica::follow_network) == Some(true) {
+                self.disconnect_replica(&id, turn);
+                self.on_replica(&id, turn, |replica, _, turn| replica.restart(turn));
+            }
+        }
+    }
+
+    /// Does everything that is due. Each step sees what the errands of the one before have changed.
+    pub(super) fn tend_replicas(&mut self, turn: &mut Turn) {
+        let touched = self.replicas.take_touched();
+        for id in &self.replicas.ids() {
+            let is_restoring = !self.restores.is_empty();
+            self.on_replica(id, turn, |replica, folder, turn| {
+                replica.catch_up(&touched, is_restoring, folder, turn)
+            });
+            self.on_replica(id, turn, |replica, folder, _| replica.compare_paths(folder));
+            self.on_replica(id, turn, Replica::serve_commands);
+            if self.on_replica(id, turn, |replica, _, _| replica.is_ready()) == Some(true) {
+                self.take_changes(id, turn);
+                self.on_replica(id, turn, |replica, folder, _| {
+                    replica.follow_confirmations(folder)
+                });
+                self.on_replica(id, turn, Replica::write_replica);
+                self.on_replica(id, turn, Replica::audit);
+            }
+            self.on_replica(id, turn, Replica::read_log);
+        }
+    }
+
+    /// Hands the puller what it has room for.
+    fn take_changes(&mut self, id: &NodeId, turn: &mut Turn) {
+        let holder = Holder::Replica(*id);
+        let is_edit = self.replicas.get_mut(id).is_some_and(|replica| replica.has_single_edit());
+        while let Some(replica) = self.replicas.get_mut(id)
+            && let Some(change) = replica.next_change(&view!(self), turn)
+        {
+            match change {
+                Change::Take(path, entry) => {
+                    self.offered(&holder, &path, entry, turn);
+                    if is_edit { self.expedite(&path) } else { self.moves.expect_more(turn.now) }
+                }
+                Change::Copy(path, entry) => self.offered(&holder, &path, entry, turn),
+                Change::Absorb(path, row) => self.put(&path, row, turn),
+            }
+        }
+    }
+
+    pub(super) fn halt_replicas(&mut self, turn: &mut Turn) {
+        for id in self.replicas.ids() {
+            self.on_replica(&id, turn, |replica, _, turn| replica.stop(turn));
+        }
+    }
+
+    /// Ends the jobs of a replica, and the wants that only it could deliver.
+    pub(super) fn disconnect_replica(&mut self, id: &NodeId, turn: &mut Turn) {
+        self.on_replica(id, turn, |replica, _, turn| replica.disconnect(turn));
+    }
+
+    /// Turns a request of the puller into a job.
+    pub fn fetch_from_replica(
+        &mut self,
+        id: &NodeId,
+        request: u64,
+        parts: &[NamedPart],
+        turn: &mut Turn,
+    ) {
+        self.on_replica(id, turn, |replica, folder, turn| {
+            replica.fetch(request, parts, folder, turn)
+        });
+    }
+
+    /// A job has ended. If it was a fetch, returns the puller's request.
+    pub fn replica_job_ended(
+        &mut self,
+        id: &NodeId,
+        number: u64,
+        result: Result<Done, ReplicaError>,
+        turn: &mut Turn,
+    ) -> Option<u64> {
+        let ended = self.on_replica(id, turn, |replica, folder, turn| {
+            replica.job_ended(number, result, folder, turn)
+        });
+        match ended?? {
+            Delivery::Fetch(request) => return Some(request),
+            Delivery::History(history) => self.history_listed(id, number, history, turn),
+        }
+        None
+    }
+
+    /// A replica has listed its versions for a command, or has failed to.
+    fn history_listed(
+        &mut self,
+        id: &NodeId,
+        query: u64,
+        history: Option<Box<ReplicaHistory>>,
+        turn: &mut Turn,
+    ) {
+        let folder = view!(self);
+        let mut page = (0, Err(String::new()));
+        if let Some((history, replica)) = history.zip(self.replicas.get_mut(id)) {
+            self.restores.date_listing(query, &history, &folder, turn);
+            page = (history.now_ms, Ok((replica.versions(history.versions), None)));
+        }
+        let asked = (Some(Holder::Replica(*id)), query);
+        self.restores.listed(asked, page, &folder, &mut self.replicas, turn);
+    }
+}

@@ -1,0 +1,381 @@
+//! One command that lists or restores versions: gathers the histories of this node and its members, then fetches what the plan says.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::{Listing, Surroundings, Work};
+use crate::folders::entry::{Entry, Kind};
+use crate::folders::event::{Answer, Effect, Reader};
+use crate::folders::folder::replicas::Replicas;
+use crate::folders::folder::{FolderView, Turn};
+use crate::folders::frame::FolderFrame;
+use crate::folders::history::Cursor;
+use crate::folders::index::{FolderPath, is_within};
+use crate::folders::restore::catalog::{Catalog, Source};
+use crate::folders::restore::plan::{Plan, plan};
+use crate::folders::restore::snapshot::Snapshot;
+use crate::folders::restore::undo::Undo;
+use crate::folders::restore::{Refusal, RestoreOptions, RestoreReport, Select};
+use crate::folders::retention::KEPT_MS;
+use crate::folders::{FolderId, Holder};
+use crate::mesh::{NodeId, Time};
+use crate::pieces::deadline::PATIENCE;
+use crate::pieces::names::check_path;
+use crate::wire::bounded::Text;
+
+/// A member has [`PATIENCE`] for its whole listing, and this much more for each path in the index.
+const LISTING_PER_PATH: Duration = Duration::from_millis(50);
+/// Of a clock that differs more from ours, it is unknown since when it does.
+pub(super) const SKEW_MS_MAX: u64 = 3_600_000;
+
+/// A command that lists or restores versions.
+#[derive(Debug)]
+pub(super) struct Job {
+    pub path: FolderPath,
+    /// None if versions are only listed.
+    pub options: Option<RestoreOptions>,
+    pub step: Step,
+    pub unasked: BTreeSet<Holder>,
+}
+
+#[derive(Debug)]
+pub(super) enum Step {
+    /// The index must first have the latest local changes.
+    Waiting {
+        until: Time,
+    },
+    Gathering {
+        catalog: Catalog,
+        queries: BTreeMap<u64, Query>,
+    },
+    Restoring {
+        plan: Plan,
+        report: RestoreReport,
+    },
+}
+
+/// A page that was asked for.
+#[derive(Debug)]
+pub(super) struct Query {
+    /// None for this node.
+    pub peer: Option<Holder>,
+    cursor: Cursor,
+    pub deadline: Option<Time>,
+    /// When the first page of this listing was asked for.
+    begun: Time,
+    /// False if a replica cannot tell the state at the requested time.
+    pub is_dated: bool,
+}
+
+impl Job {
+    /// Returns the answer if the job has ended.
+    pub fn advance(
+        &mut self,
+        around: &Surroundings,
+        work: &mut Work,
+        turn: &mut Turn,
+    ) -> Option<Result<Answer, Refusal>> {
+        let folder = &around.folder;
+        match &mut self.step {
+            Step::Waiting { until } => {
+                if let Some(RestoreOptions { select: Select::BeforeRemoval, .. }) = self.options
+                    && !folder.has_had_late_changes(&self.path)
+                {
+                    return Some(Ok(Answer::Restored(RestoreReport::default())));
+                }
+                let greeting = turn
+                    .peers
+                    .keys()
+                    .any(|peer| folder.may_write(peer) && !folder.members.contains_key(peer));
+                let starting = greeting && folder.members.is_empty();
+                let is_behind = around.is_behind || around.replicas.are_awaited(folder);
+                if turn.now < *until && (is_behind || starting) {
+                    return None;
+                }
+                if !self.path.is_empty() && folder.is_ignored(&self.path, false) {
+                    return Some(Err(Refusal::Ignored));
+                }
+                // This node's own history comes first, because the members' versions are matched with it.
+                let cursor = match self.options {
+                    Some(RestoreOptions { select: Select::At(_), .. }) => {
+                        Cursor::Current(Text::default())
+                    }
+                    _ => Cursor::Past(Text::default(), 0),
+                };
+                let queries = BTreeMap::from([ask(folder.id, &self.path, None, cursor, turn)]);
+                let mut catalog = Catalog::default();
+                // The time of an alert is when the change has reached this disk.
+                if let Some(RestoreOptions { select: Select::At(at_ms), .. }) = self.options
+                    && !around.alerts.began_after(at_ms)
+                {
+                    catalog.snapshot = Some(Snapshot::new(at_ms, turn.unix_ms));
+                }
+                self.step = Step::Gathering { catalog, queries };
+                None
+            }
+            Step::Gathering { catalog, queries } => {
+                queries.retain(|_, query| {
+                    let gone =
+                        query.peer.is_some_and(|peer| !folder.is_source(&peer, around.replicas));
+                    let lost = gone || query.deadline.is_some_and(|deadline| deadline <= turn.now);
+                    self.unasked.extend(query.peer.filter(|_| lost));
+                    !lost
+                });
+                if !queries.is_empty() {
+                    return None;
+                }
+                let catalog = std::mem::take(catalog);
+                self.gathered(catalog, folder, work, turn).transpose()
+            }
+            Step::Restoring { plan, report } => {
+                plan.items.is_empty().then(|| Ok(Answer::Restored(std::mem::take(report))))
+            }
+        }
+    }
+
+    pub fn take_page(
+        &mut self,
+        query: u64,
+        (now_ms, page): (u64, Listing),
+        folder: &FolderView,
+        replicas: &mut Replicas,
+        turn: &mut Turn,
+    ) -> Result<(), Refusal> {
+        let Step::Gathering { catalog, queries } = &mut self.step else { return Ok(()) };
+        let Some(Query { peer, cursor, begun, is_dated, .. }) = queries.remove(&query) else {
+            return Ok(());
+        };
+        let (records, next) = match (page, peer) {
+            (Ok((records, next)), _) if next.as_ref().is_none_or(|next| *next > cursor) => {
+                (records, next)
+            }
+            (Err(why), None) => return Err(Refusal::Disk(why)),
+            _ => {
+                self.unasked.extend(peer);
+                return Ok(());
+            }
+        };
+        let ahead_ms = now_ms.cast_signed().saturating_sub(turn.unix_ms.cast_signed());
+        let source = peer.map_or(Source::Local, |id| Source::Member {
+            id,
+            trusted: folder.vouches(&id, replicas),
+            ahead_ms,
+            is_dated: is_dated && ahead_ms.unsigned_abs() <= SKEW_MS_MAX,
+        });
+        let wanted = records.into_iter().filter(|listed| {
+            check_path(&listed.path).is_ok()
+                && !folder.is_ignored(&listed.path, listed.record.seen.kind == Kind::Directory)
+        });
+        catalog.add(&self.path, source, wanted)?;
+        if let Some(next) = next {
+            let paths = u32::try_from(folder.index.len()).unwrap_or(u32::MAX);
+            if peer.is_some() && turn.now.since(begun) > PATIENCE + LISTING_PER_PATH * paths {
+                self.unasked.extend(peer);
+                return Ok(());
+            }
+            let (number, query) =
+                ask(folder.id, &self.path, peer.and_then(Holder::member), next, turn);
+            queries.insert(number, Query { begun, ..query });
+        } else if peer.is_none() {
+            for id in replicas.ids() {
+                let source = Holder::Replica(id);
+                let query = Query {
+                    peer: Some(source),
+                    cursor: cursor.clone(),
+                    deadline: None,
+                    begun,
+                    is_dated: false,
+                };
+                match replicas.ask_history(&id, &self.path, folder, turn) {
+                    Some(number) => _ = queries.insert(number, query),
+                    None => _ = self.unasked.insert(source),
+                }
+            }
+            for id in folder.member_ids() {
+                if folder.members.get(&id).is_some_and(|member| member.modern) {
+                    queries.extend([ask(
+                        folder.id,
+                        &self.path,
+                        Some(id),
+                        Cursor::Current(Text::default()),
+                        turn,
+                    )]);
+                } else {
+                    self.unasked.insert(Holder::Member(id));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// All histories are in the catalog. Returns the answer if nothing is to be fetched.
+    fn gathered(
+        &mut self,
+        mut catalog: Catalog,
+        folder: &FolderView,
+        work: &mut Work,
+        turn: &Turn,
+    ) -> Result<Option<Answer>, Refusal> {
+        catalog.finish();
+        let unasked: Vec<NodeId> = self.unasked.iter().map(|id| id.device()).collect();
+        let Some(options) = &self.options else {
+            return Ok(Some(Answer::Versions(catalog.versions(&self.path, folder.index, unasked))));
+        };
+        let expired_ms = turn.unix_ms.saturating_sub(KEPT_MS);
+        let planned = if options.select == Select::BeforeRemoval {
+            plan_undo(folder, &catalog, &self.path, options, unasked.is_empty(), turn).map(|undo| {
+                work.adopted = undo.unchanged;
+                (undo.plan, undo.report)
+            })
+        } else {
+            plan(
+                &catalog,
+                folder.index,
+                &self.path,
+                options,
+                folder.state.tracked_since_ms.max(expired_ms),
+            )
+        };
+        let (mut plan, report) = planned.map_err(|refusal| match refusal {
+            Refusal::NoVersion if !unasked.is_empty() => Refusal::NoVersionInReach,
+            other => other,
+        })?;
+        let undated = catalog.snapshot.iter().flat_map(Snapshot::undated).collect();
+        let mut report =
+            RestoreReport { unasked, undated, undo_ms: turn.unix_ms.saturating_sub(1), ..report };
+        if catalog.snapshot.is_some_and(|snapshot| {
+            snapshot.at_ms < expired_ms && !snapshot.is_complete_for(&self.path)
+        }) {
+            let why = "no history within reach is complete for that time, so files may be missing";
+            report.failed(if self.path.is_empty() { "." } else { &self.path }, why);
+        }
+        if let RestoreOptions { select: Select::At(at_ms), to: Some(_), .. } = options {
+            report_absent(folder, &self.path, *at_ms, &mut plan, &mut report);
+        }
+        if options.dry_run {
+            for (path, version) in plan.items {
+                let replaces = options.to.is_none()
+                    && folder.index.get(&path).is_some_and(|row| row.kind().has_content());
+                report.restored(version, replaces);
+            }
+            return Ok(Some(Answer::Restored(report)));
+        }
+        plan.items.retain(|path, version| {
+            // The rules may have changed while the histories were read.
+            if folder.is_ignored(path, version.kind == Kind::Directory) {
+                report.failed(path, "it is ignored");
+                return false;
+            }
+            if folder.wants.is_fixed(path) {
+                report.failed(path, "it is being changed; try again");
+                return false;
+            }
+            let entry = Entry {
+                kind: version.kind.clone(),
+                modified_ns: version.modified_ns,
+                ..Entry::unknown()
+            };
+            work.wanted.push((path.clone(), entry, version.holders.clone()));
+            true
+        });
+        if plan.items.is_empty() {
+            return Ok(Some(Answer::Restored(report)));
+        }
+        self.step = Step::Restoring { plan, report };
+        Ok(None)
+    }
+}
+
+fn ask(
+    folder: FolderId,
+    path: &FolderPath,
+    peer: Option<NodeId>,
+    cursor: Cursor,
+    turn: &mut Turn,
+) -> (u64, Query) {
+    let query = turn.next_number();
+    turn.out.push(match peer {
+        Some(peer) => {
+            let frame = FolderFrame::AskHistory {
+                folder,
+                query,
+                path: Text::first_of(path),
+                cursor: cursor.clone(),
+            };
+            Effect::Send { peer, frame }
+        }
+        None => Effect::ReadHistory {
+            folder,
+            reader: Reader { peer, query },
+            path: path.clone(),
+            cursor: cursor.clone(),
+        },
+    });
+    (
+        query,
+        Query {
+            peer: peer.map(Holder::Member),
+            cursor,
+            deadline: peer.map(|_| turn.now + PATIENCE),
+            begun: turn.now,
+            is_dated: true,
+        },
+    )
+}
+
+/// Plans the undo of what removed nodes have changed.
+fn plan_undo(
+    folder: &FolderView,
+    catalog: &Catalog,
+    scope: &str,
+    options: &RestoreOptions,
+    is_complete: bool,
+    turn: &Turn,
+) -> Result<Undo, Refusal> {
+    let exports = options.to.is_some();
+    if folder.receive_only && !exports && folder.late_changes(scope).next().is_some() {
+        return Err(Refusal::ReceiveOnly);
+    }
+    let mut undo = Undo {
+        plan: Plan::empty(catalog, folder.index, scope),
+        report: RestoreReport::default(),
+        unchanged: BTreeSet::new(),
+    };
+    for change in folder.late_changes(scope) {
+        // What is on its way may be the later work of a member.
+        if folder.wants.get(change.path).is_some() {
+            undo.report.failed(change.path, "it is being changed; try again");
+        } else {
+            undo.add(&change, catalog, (is_complete, exports), turn.unix_ms);
+        }
+    }
+    for path in folder.edited_late_changes(catalog) {
+        undo.report.edited(path);
+    }
+    if exports || options.dry_run {
+        undo.unchanged.clear();
+    }
+    Ok(undo)
+}
+
+/// Reports the files that a copy of `scope` at a time lacks, because they have not arrived.
+fn report_absent(
+    folder: &FolderView,
+    scope: &str,
+    at_ms: u64,
+    plan: &mut Plan,
+    report: &mut RestoreReport,
+) {
+    const ABSENT: &str = "it has not arrived on this device";
+    for (path, why) in folder.wants.troubles().filter(|(path, _)| is_within(path, scope)) {
+        let existed = folder.wants.get(path).is_some_and(|want| {
+            want.entry.kind.has_content()
+                && want.entry.modified_ns / 1_000_000 <= at_ms.cast_signed()
+        });
+        let is_here = folder.index.get(path).is_some_and(|row| row.kind().is_live());
+        if plan.absent.remove(path) || existed && !is_here && !plan.items.contains_key(path) {
+            report.failed(path, &format!("{ABSENT}: {why}"));
+        }
+    }
+    plan.absent.iter().for_each(|path| report.failed(path, ABSENT));
+}
