@@ -2,6 +2,7 @@
 # Compares kith with other systems in alternating runs: meshes (bench_mesh/), files and forwarded ports
 # (bench_pieces/), folders (bench_folders/), letters (bench_mail/), hashing (bench_hash/), tunnels (bench_tunnels/),
 # the member list (bench_members/), offline members (bench_offline/), encrypted replicas (bench_replicas/).
+# bench_summary/ makes one table from several of them.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -10,7 +11,7 @@ source "$ROOT/scripts/toolchain.sh"
 
 usage() {
     cat <<'END'
-usage: scripts/bench.sh targets                     the mesh beside serf, and messages, a source tree and keystrokes beside their peers
+usage: scripts/bench.sh summary [--baseline PATH]   the table of docs/benchmarks.md: kith beside its peers
        scripts/bench.sh mesh [N...] [--rounds R] [--trials T] [--settle SECONDS] [--idle SECONDS]
        scripts/bench.sh idle [N...] [--rounds R] [--settle SECONDS] [--idle SECONDS]   traffic with LAN discovery
        scripts/bench.sh cold [N...] [--rounds R]    only the cold starts of mesh (default 50 and 200)
@@ -37,7 +38,7 @@ Three systems are builds of kith, and --set applies to all three:
   baseline      the program at --baseline PATH, such as the last release; runs whenever that flag is given
 The table is followed by the ratios of kith and pinging to serf and to the baseline; below 1 is better.
 
-mesh, for each N (default 5 and 50), R rounds (default 3) of kith, pinging, serf, foca, chitchat, kith...; in each round:
+mesh, for each N (default 5 and 50), R rounds (default 3) of kith, pinging, serf, kith...; in each round:
   cold start    N daemons launched at once, until everyone knows everyone (kith: and every link)
   before rest   the same as idle, from then on for 2.5 s for each daemon, 130 s at least: kith's tell one another twice
                 anew what round trips took while all began; --settle sets another time
@@ -51,8 +52,7 @@ then T times (default 3):
 All times are those the daemons themselves recorded: kith's graph carries them, serf's log lines are stamped as they
 come. "Every link" means that all daemons show the same links, each confirmed by both ends and measured; the time is
 that of the last change before this was seen. serf runs with its defaults for a LAN, only -retry-interval is 1 s
-instead of 30 s, so that a daemon started before its seed does not look slow. foca and chitchat are libraries: all
-members are in one process (benches/peers), with foca's defaults for a LAN of N, and chitchat's with gossip each second.
+instead of 30 s, so that a daemon started before its seed does not look slow.
 
 idle, for each N (default 5 and 50), one round of kith, pinging and serf: every daemon in a network namespace of its own,
 each mesh on its own bridge, kith with mDNS over IPv4 and IPv6 (serf without). The meshes start one after another and
@@ -66,7 +66,7 @@ bridge; for 20 s each half drops all packets of the other, then no more.
   healed        from the end of the split until everyone knows everyone (kith: and every link)
 Neither may suspect anybody of its own half meanwhile; how the halves called each other is printed.
 
-false, for each N (default 50), one round of kith and serf (--only for foca and chitchat): five daemons are stopped for
+false, for each N (default 50), one round of kith and serf: five daemons are stopped for
 1 to 2 s every 4 s, for 600 s with nothing else going on (quiet), then beside three busy loops per core (busy). Counts
 how often any daemon called one of the others failed, unreachable or left, and one of the five.
 
@@ -83,14 +83,15 @@ END
 
 (($#)) || { usage >&2 && exit 2; }
 
-if [[ $1 == targets ]]; then
-    (($# == 1)) || { usage >&2 && exit 2; }
-    "$0" mesh 5 50 200 --only kith,serf --rounds 1
-    "$0" cold
-    "$0" query --trials 5
-    "$0" mail --what latency --rounds 3
-    "$0" folders --what lan.tree --only kith,rsync --rounds 3
-    exec "$0" tunnels --what loss
+export PYTHONPATH=$ROOT/scripts/bench_summary${PYTHONPATH:+:$PYTHONPATH} # for journal.py
+
+if [[ $1 == summary ]]; then
+    shift
+    command -v python3 >/dev/null || die 'python3 is missing'
+    [[ "$*" != *--help* ]] || exec python3 "$ROOT/scripts/bench_summary" --help
+    ((EUID == 0)) || die 'this benchmark needs root, for network namespaces'
+    build
+    KITH_NODE=$NODE exec python3 "$ROOT/scripts/bench_summary" "$@"
 fi
 
 [[ $1 != path ]] || set -- pieces --what path "${@:2}"
@@ -102,10 +103,9 @@ if [[ $1 == pieces ]]; then
     [[ "$*" != *--help* ]] || exec python3 "$ROOT/scripts/bench_pieces" --help
     for need in syncthing nginx curl; do
         [[ "$*" == *--only* || "$*" == *--what* ]] || command -v "$need" >/dev/null ||
-            die "$need is missing: apt-get install syncthing nginx curl, or --only kith,floor"
+            die "$need is missing: apt-get install syncthing nginx curl, or --only kith"
     done
     build
-    [[ -n ${KITH_NODE:-} ]] || (cd "$ROOT" && cargo build --release --quiet --example floor)
     exec python3 "$ROOT/scripts/bench_pieces" "$@"
 fi
 
@@ -195,17 +195,6 @@ find_serf() {
         die 'serf is missing and could not be downloaded; try --only kith'
 }
 
-build_peers() {
-    local target=${CARGO_TARGET_DIR:-$ROOT/target}/peers
-    PEERS=$target/release/examples/peers
-    if [[ -n $prebuilt ]]; then
-        [[ -x $PEERS ]] || die "$PEERS is missing: unset KITH_NODE to build it, or use --only kith,serf"
-        return
-    fi
-    cargo build --release --quiet --locked --example peers --manifest-path "$ROOT/benches/peers/Cargo.toml" \
-        --target-dir "$target"
-}
-
 # Whether a system is selected; decides what must be built.
 wanted() { [[ $only == "" || $only == *"$1"* ]]; }
 
@@ -221,10 +210,8 @@ for word in "$@"; do
     [[ $last != --only ]] || only=$word
     last=$word
 done
-prebuilt=${KITH_NODE:-}
 [[ $1 != idle ]] || command -v nft >/dev/null || die 'nft is missing: apt-get install nftables'
 { wanted kith || wanted pinging; } && build
-export KITH_NODE=$NODE SERF='' PEERS=''
+export KITH_NODE=$NODE SERF=''
 [[ $1 != limit ]] && wanted serf && find_serf
-[[ $1 == mesh || -n $only ]] && { wanted foca || wanted chitchat; } && build_peers
 exec python3 "$ROOT/scripts/bench_mesh" "$@"

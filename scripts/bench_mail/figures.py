@@ -3,6 +3,7 @@
 import statistics
 import sys
 
+import journal
 from procs import at
 
 recorded = {}  # values by measure and system
@@ -49,6 +50,7 @@ ROWS = [
 
 def record(measure, system, value):
     recorded.setdefault((measure, system), []).append(value)
+    journal.note(measure, system, value)
     print(f"  {system:5}{measure:24}{value:12.3f}", file=sys.stderr)
 
 

@@ -1,4 +1,4 @@
-"""Measures meshes: of kith, serf, foca and chitchat in turns. Run it as scripts/bench.sh mesh; see its --help."""
+"""Measures meshes: of kith and serf in turns. Run it as scripts/bench.sh mesh; see its --help."""
 
 import argparse
 import contextlib
@@ -19,18 +19,17 @@ from falsely import STUTTERING, falsely
 from figures import Figures
 from limit import limit
 from rounds import Round
-from systems import KITHS, PEERS, versions
+from systems import KITHS, versions
 
 DAEMONS = (*KITHS, "serf")
-SYSTEMS = (*DAEMONS, *PEERS)
 # Possible runs: systems, default systems, sizes, rounds.
 WHAT = {
-    "mesh": (SYSTEMS, ("kith", "pinging", "serf", *PEERS), [5, 50], 3),
+    "mesh": (DAEMONS, ("kith", "pinging", "serf"), [5, 50], 3),
     "idle": (DAEMONS, ("kith", "pinging", "serf"), [5, 50], 1),
     "cold": (DAEMONS, ("kith", "serf"), [50, 200], 3),
     "query": (DAEMONS, ("kith", "serf"), [50], 1),
     "split": (DAEMONS, ("kith", "serf"), [10], 3),
-    "false": (SYSTEMS, ("kith", "serf"), [50], 1),
+    "false": (DAEMONS, ("kith", "serf"), [50], 1),
     "limit": (tuple(KITHS), ("kith",), [200], 1),
 }
 

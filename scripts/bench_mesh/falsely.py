@@ -9,7 +9,7 @@ import threading
 import time
 
 from look import ALIVE
-from systems import BROKEN, KITHS, PEERS, peers
+from systems import BROKEN, KITHS
 
 STUTTERING = 5
 STUTTER_S = 4
@@ -76,8 +76,6 @@ def stutter(children, seconds, seed):
 def falsely(round_):
     """One phase on an idle machine, and one with busy loops on all cores."""
     args, size = round_.args, round_.size
-    if round_.called in PEERS:
-        return harness(round_)
     round_.start_all()
     time.sleep(SETTLE_S)
     events, lock = [], threading.Lock()
@@ -118,14 +116,3 @@ def count(round_, phase, events, shaky, shaky_numbers):
     record(f"{phase}_not_alive", round_.accused())
     for at, number, state, name in healthy[:20]:
         print(f"bench: {round_.called}: at {at} n{number} called {name} {state}", file=sys.stderr)
-
-
-def harness(round_):
-    for phase in round_.args.phases:
-        loops = busy(round_.args.cores) if phase == "busy" else []
-        for name, value in peers(round_.called, round_.size, "--false", round_.args.seconds):
-            if name.startswith("false_"):
-                round_.record(f"{phase}_{name[6:]}", value)
-        for loop in loops:
-            loop.kill()
-            loop.wait()

@@ -2,6 +2,8 @@
 
 import statistics
 
+import journal
+
 # Recorded name, title, divisor, decimals.
 ROWS = [
     ("join", "join, s", 1000, 3),
@@ -58,6 +60,7 @@ class Figures:
 
     def add(self, measure, size, system, value):
         self.values.setdefault((measure, int(size), system), []).append(float(value))
+        journal.note(measure, system, float(value))
 
     def median(self, measure, size, system):
         values = self.values.get((measure, size, system))

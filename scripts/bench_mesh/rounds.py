@@ -10,7 +10,7 @@ import hosts
 import look
 from lan import Lan
 from query import time_queries
-from systems import KITHS, PEERS, Kith, Serf, peers, program_of
+from systems import KITHS, Kith, Serf, program_of
 
 LIMIT_S = 120  # until a measure is given up
 SETTLE_S = 3  # lets the last event die down, so that it is not measured with the next
@@ -33,10 +33,8 @@ class Round:
         self.children = {}  # those that run, by number
         self.system = self.make_system(Path(home))
 
-    def make_system(self, home: Path) -> Kith | Serf | None:
+    def make_system(self, home: Path) -> Kith | Serf:
         answers = self.args.what == "query"
-        if self.called in PEERS:
-            return None
         if self.called == "serf":
             return Serf(home, self.hosts, self.args.set, answers)
         settings, listen = [*KITHS[self.called], *self.args.set], None
@@ -182,10 +180,6 @@ class Round:
                 raise SystemExit(f"bench: {self.called}, N={self.size}: n{number} ended with {child.returncode}")
 
     def mesh(self):
-        if self.called in PEERS:
-            for name, value in peers(self.called, self.size, "--trials", self.args.trials, "--idle", self.args.idle):
-                self.record(name, value)
-            return
         self.start_all()
         self.spend("settle", self.settle_s())
         self.idle()

@@ -154,23 +154,4 @@ def versions(systems: list[str], baseline: str) -> str:
             flag = "--version" if name in KITHS else "version"
             done = subprocess.run([program_of(name, baseline), flag], capture_output=True, text=True, check=True)
             said.append(f"{name} {number_in(done.stdout)}")
-    for name, series in [("foca", "2"), ("chitchat", "0.13")]:
-        if name in systems:
-            said.append(f"{name} {series}")
     return ", ".join(said)
-
-
-PEERS = ("foca", "chitchat")
-
-
-def peers(system, size, *flags):
-    """Yields the output of the libraries' test program as (name, value)."""
-    words = [os.environ["PEERS"], system, size, *flags]
-    child = subprocess.Popen([str(word) for word in words], stdout=subprocess.PIPE, text=True)
-    for line in child.stdout:
-        name, value = line.split()
-        yield name, float(value)
-    if child.wait():
-        raise SystemExit(f"bench: {' '.join(map(str, words))} ended with {child.returncode}")
-
-

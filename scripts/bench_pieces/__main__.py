@@ -1,4 +1,4 @@
-"""Measures kith's transfers beside syncthing, nginx with curl, and a bare loop of the same steps, in turns.
+"""Measures kith's transfers beside syncthing, and nginx with curl, in turns.
 
 Run it as scripts/bench.sh pieces.
 """

@@ -8,7 +8,7 @@ import subprocess
 import time
 import urllib.request
 
-from procs import FLOOR, cpu_s, forget_peaks, peak_mib, same, start, stop, wait
+from procs import cpu_s, forget_peaks, peak_mib, same, start, stop, wait
 from syncthing_setup import generate
 
 
@@ -99,13 +99,3 @@ def nginx(home, file):
     same(file, home / "got")
     stop(server)
     return took, cpu, peak
-
-
-def floor(home, file):
-    """The steps of a transfer in a simple loop: read, encrypt, send, receive, decrypt, hash, write."""
-    mib = file.stat().st_size >> 20
-    words = [FLOOR, "--mib", mib, "--rounds", 1, "--variant", "stream", "--send", "vectored", "--fresh", "--apart"]
-    done = subprocess.run([str(word) for word in words], check=True, capture_output=True, text=True,
-                          env=dict(os.environ, TMPDIR=str(home)))
-    _, _, rate, receiving, sending = done.stdout.splitlines()[1].split()
-    return mib / float(rate), (float(receiving) + float(sending)) * mib / 1024, None

@@ -11,7 +11,6 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent.parent
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")) / "release"
 NODE = os.environ.get("KITH_NODE", str(TARGET / "node"))
-FLOOR = str(TARGET / "examples" / "floor")
 LIMIT_S = 120  # until a measure is given up
 TICK = os.sysconf("SC_CLK_TCK")
 children = []

@@ -8,9 +8,10 @@ import tempfile
 import time
 from pathlib import Path
 
+import journal
 import others
 from mesh import Mesh
-from procs import FLOOR, absent, cpu_s, forget_peaks, load, noise, peak_mib, same
+from procs import cpu_s, forget_peaks, load, noise, peak_mib, same
 
 
 def kith(home, file):
@@ -28,12 +29,10 @@ def kith(home, file):
     return took, cpu, peak
 
 
-SYSTEMS = {"kith": kith, "floor": others.floor, "syncthing": others.syncthing, "nginx": others.nginx}
+SYSTEMS = {"kith": kith, "syncthing": others.syncthing, "nginx": others.nginx}
 
 
 def throughput(args):
-    if "floor" in args.only and absent("floor", FLOOR):
-        args.only.remove("floor")
     rows = {name: [] for name in args.only}
     with tempfile.TemporaryDirectory(dir=args.dir, prefix="bench") as temp:
         file = noise(Path(temp) / "file", args.mib)
@@ -44,6 +43,7 @@ def throughput(args):
                 before = load()
                 took, cpu, peak = SYSTEMS[name](home, file)
                 rows[name].append((args.mib / took, cpu * 1024 / args.mib, peak or 0))
+                journal.note("throughput", name, args.mib / took)
                 print(f"round {number + 1} {name:10} {args.mib / took:7.0f} MiB/s {cpu * 1024 / args.mib:6.2f} CPU-s/GiB "
                       f"peak {peak or 0:6.1f} MiB, load {before:.1f}", file=sys.stderr)
                 shutil.rmtree(home)

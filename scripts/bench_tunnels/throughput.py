@@ -5,6 +5,7 @@ import statistics
 import sys
 import time
 
+import journal
 from lab import Address, connect, heading, is_listening, open_lab, wait
 from network import ADDRESSES, SINK_PORT
 from services import Services, serve
@@ -40,6 +41,8 @@ def throughput(args: argparse.Namespace) -> None:
             kith_rates.append(upload(forwarded, args.mib, services))
     kith = statistics.median(kith_rates)
     ssh = statistics.median(ssh_rates)
+    journal.note("throughput", "kith", kith)
+    journal.note("throughput", "ssh", ssh)
     heading(f"{args.mib} MiB through a forwarded port, median of {args.rounds} rounds")
     print(f"  ssh -L  {ssh:6.0f} MiB/s")
     print(f"  kith    {kith:6.0f} MiB/s   kith / ssh {kith / ssh:.2f}", flush=True)

@@ -5,6 +5,8 @@ import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
+import journal
+
 from .waiting import Failed, TimedOut
 
 MIB = 1 << 20
@@ -65,6 +67,8 @@ class Table:
 
     def add(self, row: str, column: str, *figures: Figure) -> None:
         self.cell(row, column).rounds.append(figures)
+        for figure in figures:
+            journal.note(f"{row} [{figure.unit}]", column, figure.value)
         print(f"{column}: {row}: {Cell([figures]).text()}", file=sys.stderr, flush=True)
 
     def fail(self, row: str, column: str, failure: Failed) -> None:
