@@ -1,71 +1,50 @@
 #!/usr/bin/env bash
-# Installs missing tools, runs the checks and tests for Linux, and starts the five nodes.
-#   --quick        only the format check, clippy, the unit tests and a core set of daemon tests
-#   --platforms    only the steps for macOS and Windows, which need cross compilers and Wine
-#   STEP...        only the steps of these names, such as: scripts/test.sh macOS 'Windows build'
-# With KITH_PREBUILD_PLATFORMS=1, a complete run also builds for --platforms while its tests wait.
+# Runs one tier of the tests.
+#   (no argument)            what `cargo test` runs; needs only Rust and a C compiler
+#   --only PACKAGE [FILTER]  the same for one package, such as folders, store or kith
+#   --system                 the linters, the tests that need root or other programs, long simulations
+#                            and the browser; as root, it installs what they need
+#   --platforms              macOS and Windows, which need cross compilers and Wine
+#   STEP...                  only the steps of these names, such as: scripts/test.sh macOS 'Windows build'
+# With KITH_PREBUILD_PLATFORMS=1, --system also builds for --platforms while its tests wait.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 source "$ROOT/scripts/toolchain.sh"
 source "$ROOT/scripts/platform-checks.sh"
+source "$ROOT/scripts/test-needs.sh"
 cd "$ROOT"
 
-# command:Debian package
-NEEDS=(cc:gcc openssl:openssl ip:iproute2 nft:nftables iptables:iptables curl:curl jq:jq ps:procps
-    mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs mkfs.exfat:exfatprogs mount.exfat-fuse:exfat-fuse setpriv:util-linux script:bsdutils mount:mount python3:python3 shellcheck:shellcheck unzip:unzip man:man-db
-    bindfs:bindfs faketime:faketime setfacl:acl groff:groff-base mandoc:mandoc zsh:zsh fish:fish
-    git:git ssh:openssh-client /usr/sbin/sshd:openssh-server
-    systemd-analyze:systemd) # not systemd-sysv: nothing is started or replaced
-# Without these, some tests or steps are skipped.
-OPTIONAL_NEEDS=(busybox:busybox dpkg-deb:dpkg zip:zip)
-PLATFORM_NEEDS=("${MINGW_NEEDS[@]}" wine:wine /usr/lib/wine/wine64:wine64)
+SYSTEM_STEPS=(scripts python javascript 'cargo deny' 'cargo fmt' 'cargo clippy' 'cargo doc' tiers
+    'system tests' 'long simulations' page 'replica format' browser 'five nodes')
+PLATFORM_STEPS=(macOS 'Windows build' 'Wine unit tests' 'Wine smoke test')
 
-has_browser() {
-    local name
-    [[ -n ${CHROMIUM:-} ]] && return
-    for name in chromium chromium-browser google-chrome; do [[ -x /usr/bin/$name ]] && return; done
-    return 1
-}
+# Most tests wait for daemons or the disk half of the time.
+export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}
+# Property tests try the same cases in every run.
+export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
 
-# As in tests/dist: the first Python in the path may not be Debian's.
-has_yaml() {
-    local python
-    for python in python3 /usr/bin/python3; do "$python" -c 'import yaml' 2>/dev/null && return; done
-    return 1
-}
-
-install_needs() {
-    local missing lack version how='' as_root='' needs=("${NEEDS[@]}")
-    can_install_packages && as_root=1 && needs+=("${OPTIONAL_NEEDS[@]}")
-    [[ -z $as_root || -z $for_platforms || $(uname -m) != x86_64 ]] || needs+=("${PLATFORM_NEEDS[@]}")
-    mapfile -t missing < <(missing_packages "${needs[@]}")
-    # Chromium needs a font to draw text.
-    has_browser || missing+=(chromium fonts-dejavu-core)
-    has_yaml || missing+=(python3-yaml)
-    python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
-    lack=$(node_js_lack)
-    [[ -n $as_root && (${#missing[@]} -gt 0 || -n $lack) ]] && apt-get update -qq
-    if [[ -n $lack ]]; then
-        how="$lack: install Node.js $NODE_JS_LEAST or newer with npm (https://nodejs.org)"
-        # Debian's packages are used only if there is no other version and they are recent enough.
-        [[ -n $as_root && $lack == *' is missing' ]] || die "$how"
-        version=$(apt-cache policy nodejs | awk '$1 == "Candidate:" { print $2 }')
-        at_least "${version%%[+~-]*}" "$NODE_JS_LEAST" || die "$how; Debian's here is ${version:-none}"
-        missing+=(nodejs npm)
-    fi
-    ((${#missing[@]})) || return 0
-    [[ -n $as_root ]] || die "missing: ${missing[*]}. As root on Debian: apt-get install ${missing[*]}"
-    say "installing ${missing[*]}"
-    DEBIAN_FRONTEND=noninteractive \
-        apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
-}
-
+need_cargo
 case ${1:-} in
---quick) selected=('cargo fmt' 'cargo clippy' 'quick tests' "${@:2}") ;;
---platforms) selected=('macOS' 'Windows build' 'Wine unit tests' 'Wine smoke test' "${@:2}") ;;
+--only)
+    (($# >= 2)) || die 'usage: scripts/test.sh --only PACKAGE [FILTER]'
+    [[ $2 == kith ]] && package=kith || package=kith-${2#kith-}
+    # .cargo/node/Cargo.toml says why node is selected.
+    only=(cargo test --locked --no-fail-fast --package "$package" --package node --tests)
+    listed=$("${only[@]}" -- --list "${@:3}")
+    [[ $listed == *': test'* ]] || die "$package has no test that matches '${*:3}'"
+    exec "${only[@]}" --quiet -- "${@:3}"
+    ;;
+'' | --quick) selected=(tests) ;;
+--system) selected=("${SYSTEM_STEPS[@]}") ;;
+--platforms) selected=("${PLATFORM_STEPS[@]}") ;;
+-*) die "there is no flag $1; the top of this script lists them" ;;
 *) selected=("$@") ;;
 esac
+[[ $# -le 1 || $1 != -* ]] || die "$1 takes no further argument"
+# An incremental build is slower the first time, and so are the simulators that it makes.
+export CARGO_INCREMENTAL=0
+
 for_platforms=${KITH_PREBUILD_PLATFORMS:-} results=() left_out=''
 summary() {
     say ''
@@ -77,7 +56,7 @@ summary() {
 is_selected() { # NAME
     local name
     for name in "${selected[@]}"; do [[ $name == "$1" ]] && return; done
-    ((${#selected[@]} == 0))
+    return 1
 }
 
 step() { # NAME COMMAND...
@@ -116,25 +95,49 @@ all_can_be_tested() {
     ((EUID == 0)) && unshare --net --mount mount -t tmpfs tmpfs /tmp 2>/dev/null
 }
 
-# nextest runs the tests of all binaries side by side, and prints only the output of those that fail.
+# If everything can be tested, a skipped test is a failure.
 rust_tests() { # ARGUMENT...
-    if has cargo-nextest; then
-        cargo nextest run --cargo-quiet --locked --no-fail-fast --config-file .cargo/nextest.toml \
-            --test-threads "$RUST_TEST_THREADS" "$@"
-    else
-        cargo test --quiet --locked --no-fail-fast "$@"
-    fi
+    if all_can_be_tested; then export KITH_TESTS_COMPLETE=1; fi
+    cargo test --locked --no-fail-fast "$@"
 }
 
-# If everything can be tested, a skipped test is a failure.
-tests() {
-    if all_can_be_tested; then
-        KITH_TESTS_COMPLETE=1 rust_tests --workspace
-    else
+SYSTEM_TESTS=(--lib --test integration -- --ignored)
+SIMULATIONS=(--test sim --test '*_sim' -- --include-ignored)
+
+system_tests() {
+    all_can_be_tested ||
         left_out='Left out: tests that need root and the right to make networks (unshare) and mounts.'
-        say "$left_out"
-        rust_tests --workspace
-    fi
+    rust_tests "${SYSTEM_TESTS[@]}" --quiet
+}
+
+long_simulations() { KITH_SIM_LONG=1 rust_tests "${SIMULATIONS[@]}" --quiet; }
+
+# A test is in no tier if it is not compiled, or if it is ignored and no step above runs it.
+tiers() {
+    local all ignored run missing
+    all=$(listed_tests --) && ignored=$(listed_tests -- --ignored) &&
+        run=$(listed_tests "${SYSTEM_TESTS[@]}" && listed_tests "${SIMULATIONS[@]}") || return
+    missing=$(written_tests | not_in "$all" && say "$ignored" | not_in "$run") || return
+    [[ -z $missing ]] || { warn "these tests are in no tier: $missing" && return 1; }
+    missing=$(features --package node | not_in "$(features --workspace)") || return
+    [[ -z $missing ]] || { warn "--only would build these again; see .cargo/node: $missing" && return 1; }
+}
+
+not_in() { sort -u | comm -23 - <(say "$1" | sort -u); } # LINES
+
+listed_tests() { # ARGUMENT... -- ARGUMENT...
+    cargo test --locked --quiet "$@" --list | sed -n 's/: test$//p' | sed 's/.*:://'
+}
+
+# The platform layer is left out, because it has tests for other systems.
+written_tests() {
+    find src tests -path src/os -prune -o -name '*.rs' -exec awk '
+        /^ *#\[([a-z_]+::)?test[](]/ { is_test = 1 }
+        is_test && match($0, /fn [a-z0-9_]+/) { print substr($0, RSTART + 3, RLENGTH - 3); is_test = 0 }' {} +
+}
+
+features() { # SELECTION...
+    cargo tree --locked "$@" --edges normal,build,dev --prefix none --format '{p} {f}' | sed 's/ (\*)$//'
 }
 
 # In a function that is a step, only the last command's status counts, so all are chained with &&.
@@ -162,27 +165,20 @@ browser() (
     cd "$ROOT/web" && npm run --silent test:page && npm run --silent e2e
 )
 
-# Most tests wait for daemons or the disk half of the time.
-export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}
-# Property tests try the same cases in every run.
-export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
-# An incremental build is slower the first time, and so are the simulators that it makes.
-[[ $# != 0 && $1 != --platforms ]] || export CARGO_INCREMENTAL=0
-
 skip_reason=$(mktemp)
 trap 'rm -f "$skip_reason"; stop_cross_builds' EXIT
 for name in "${selected[@]}"; do
     grep -qF "step '$name' " "$ROOT/scripts/test.sh" || die "there is no step '$name'"
     [[ $name != @(macOS|Win*) ]] || for_platforms=1
 done
-((${#selected[@]} == 0)) || selected+=('rustup fmt' 'rustup clippy')
-((${#selected[@]} == 0)) || [[ $1 == --quick ]] || selected+=('what tests need')
+[[ ${selected[*]} == tests ]] || selected+=('what tests need' 'rustup fmt' 'rustup clippy' 'cross builds')
 
-step 'what tests need' install_needs
+step 'what tests need' install_needs "$for_platforms"
 for component in fmt clippy; do
     cargo "$component" --version >/dev/null 2>&1 || step "rustup $component" \
         rustup component add "${component/fmt/rustfmt}"
 done
+step 'tests' rust_tests -- --quiet
 step 'scripts' scripts/lint.sh shell
 step 'python' scripts/lint.sh python
 step 'javascript' scripts/lint.sh javascript
@@ -190,19 +186,18 @@ step 'cargo deny' dependencies
 step 'cargo fmt' cargo fmt --check
 step 'cargo clippy' cargo clippy --quiet --locked --all-targets -- -D warnings
 step 'cargo doc' env RUSTDOCFLAGS='-D warnings' cargo doc --quiet --locked --no-deps --document-private-items
-[[ ${#selected[@]} != 0 || -z $for_platforms ]] || start_cross_builds
-step 'cargo test' tests
+step 'tiers' tiers
+[[ ${1:-} != --system || -z $for_platforms ]] || start_cross_builds
+step 'system tests' system_tests
+step 'long simulations' long_simulations
 step 'page' page
 export KITH_NODE=${CARGO_TARGET_DIR:-$ROOT/target}/debug/kith # as the tests have built it
 step 'replica format' replica_format
 step 'browser' browser
 step 'five nodes' scripts/start.sh --fresh --for 5
 [[ -z $cross_builds ]] || step 'cross builds' await_cross_builds
-if ((${#selected[@]})); then
-    step 'quick tests' rust_tests --lib --test tidy --test cli --test mail
-    step 'macOS' check_macos
-    step 'Windows build' build_windows
-    step 'Wine unit tests' test_under_wine
-    step 'Wine smoke test' smoke_test_under_wine
-fi
+step 'macOS' check_macos
+step 'Windows build' build_windows
+step 'Wine unit tests' test_under_wine
+step 'Wine smoke test' smoke_test_under_wine
 summary

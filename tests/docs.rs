@@ -5,8 +5,6 @@
 //! stands for the last word printed with that prefix. `console run` starts a daemon in the foreground of another
 //! terminal. Commands in other blocks and in the text are only parsed.
 
-mod common;
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead, BufReader, Lines, Write};
@@ -16,9 +14,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use crate::common::LONG;
+use crate::common::ports::free_port;
 use clap::error::ErrorKind;
-use common::LONG;
-use common::ports::free_port;
 use tempfile::TempDir;
 
 /// Commands whose result depends on another daemon. They are repeated until they have printed the expected output.
@@ -391,6 +389,7 @@ fn expect_servers(reader: &mut Reader, list: &str) {
 const NO_SERVERS: &str = "server 127.0.0.1:1 down;";
 
 #[test]
+#[ignore = "system: needs jq"]
 fn the_cluster_page_works() {
     let mut reader = after_cluster_page();
     reader.type_in("laptop$ kith remove desk --yes");
@@ -398,6 +397,7 @@ fn the_cluster_page_works() {
 }
 
 #[test]
+#[ignore = "system: needs jq"]
 fn the_balancer_drops_servers_that_stopped_while_it_was_off_and_can_list_itself() {
     let mut reader = after_cluster_page();
     reader.type_in("laptop$ kith stop\ndesk$ kith stop\nnas$ kith stop\nlaptop$ kith up");
@@ -407,6 +407,7 @@ fn the_balancer_drops_servers_that_stopped_while_it_was_off_and_can_list_itself(
 }
 
 #[test]
+#[ignore = "system: needs jq"]
 fn the_balancer_drops_servers_that_all_crash_together() {
     let mut reader = after_cluster_page();
     reader.type_in("desk$ kith stop\nnas$ kith stop");

@@ -168,7 +168,9 @@ fn the_pure_rooms_touch_nothing_of_the_world() {
         ("HashMap", "BTreeMap: a run must be replayed from its seed"),
     ];
     let mut wrong = Vec::new();
-    for source in product().iter().filter(|source| source.path.starts_with("src/core/")) {
+    // An address in `text` can be resolved like those of std.
+    let is_pure = |s: &&Source| s.path.starts_with("src/core/") && !s.path.contains("/text/");
+    for source in product().iter().filter(is_pure) {
         for (number, line) in source.lines.iter().enumerate() {
             for (word, instead) in WORLD.iter().filter(|(word, _)| says(line, word)) {
                 let at = format!("{}:{}", source.path, number + 1);
@@ -309,16 +311,14 @@ fn what_has_a_better_way_is_not_used() {
 #[test]
 fn tests_are_not_silently_left_out_and_name_no_machine() {
     let mut wrong = Vec::new();
-    let ignore = ["#[", "ignore]"].concat();
+    let (ignore, of_tier) = (["#[", "ignore"].concat(), ["#[", "ignore = \"system: "].concat());
     let homes = [["/ho", "me/"].concat(), ["/wo", "rk/"].concat(), ["/ro", "ot/"].concat()];
     let excused = "/home/bob";
     for source in ["src", "tests"].into_iter().flat_map(sources) {
         for (number, line) in source.lines.iter().enumerate() {
             let at = format!("{}:{}", source.path, number + 1);
-            if line.contains(&ignore) {
-                wrong.push(format!(
-                    "{at}: say why: #[ignore = \"…\"], or call skipped with the reason"
-                ));
+            if line.contains(&ignore) && !line.contains(&of_tier) {
+                wrong.push(format!("{at}: say why it is in the system tier: {of_tier}…\"]"));
             }
             if homes.iter().any(|home| says(&line.replace(excused, ""), home)) {
                 wrong.push(format!(

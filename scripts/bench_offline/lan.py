@@ -16,7 +16,7 @@ from typing import Any
 
 # The longest wait for anything, in seconds.
 TIMEOUT = 60
-CLOCK_SOURCE = Path(__file__).resolve().parents[2] / "tests/household/clock.c"
+CLOCK_SOURCE = Path(__file__).resolve().parents[2] / "tests/common/clock.c"
 CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None, use_errno=True)
 NO_PROXY = urllib.request.build_opener(urllib.request.ProxyHandler({}))

@@ -1,4 +1,5 @@
-//! The running daemon: its [`actors`], the [`alarms`] that they raise and the [`hooks`] that they run.
+//! The running daemon: its [`actors`], the [`alarms`] that they raise and the [`hooks`] that they
+//! run.
 #![forbid(unsafe_code)]
 
 #[path = "mod.rs"]

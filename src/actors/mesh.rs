@@ -1,4 +1,5 @@
-//! The actors of the mesh: PeerRegistry, Heartbeat, Topology and Members. A daemon adds the Supervisor and the services.
+//! The actors of the mesh: PeerRegistry, Heartbeat, Topology and Members. A daemon adds the
+//! Supervisor and the services.
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;

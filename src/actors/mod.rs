@@ -18,7 +18,7 @@ mod heartbeat;
 mod lifeline;
 pub mod listener;
 mod members;
-pub mod mesh;
+mod mesh;
 pub mod messages;
 mod notices;
 mod peer_registry;

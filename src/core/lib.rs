@@ -3,7 +3,8 @@
 //! ([`text`]).
 //!
 //! Nothing here opens a socket, reads a clock, touches a disk or draws randomness of its own: the daemon and the
-//! simulators hand in events and the time, and perform the effects that come out.
+//! simulators hand in events and the time, and perform the effects that come out. Only the code in
+//! [`folders::replica`] waits, in the traits that its caller implements.
 //!
 //! The Rust API is internal to the program `kith` and may change in any version.
 #![forbid(unsafe_code)]

@@ -4,8 +4,9 @@
 //! record. The buffer reads all that is available in one call. It exists only while data arrives, so an
 //! idle link keeps none.
 //!
-//! `rustls::unbuffered` would save copying out of this buffer, a few percent of the cost of receiving.
-//! But it lacks the exporter that binds the proof of the network's secret to the connection.
+//! `rustls::unbuffered` would save copying out of this buffer, a few percent of the cost of
+//! receiving. But it lacks the exporter that binds the proof of the network's secret to the
+//! connection.
 
 use std::io::{self, IoSlice};
 use std::pin::{Pin, pin};

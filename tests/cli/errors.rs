@@ -53,6 +53,7 @@ fn daemon(home: &TempDir, args: &[&str]) -> Done {
 }
 
 #[test]
+#[ignore = "system: needs openssl"]
 fn a_key_of_an_unusual_kind_is_refused_with_the_command_that_makes_one() {
     let home = home();
     let file = key(&home, "x25519.pem", &["X25519"]);
@@ -61,6 +62,7 @@ fn a_key_of_an_unusual_kind_is_refused_with_the_command_that_makes_one() {
 }
 
 #[test]
+#[ignore = "system: needs openssl"]
 fn key_files_that_are_missing_or_open_to_others_are_refused() {
     let home = home();
     failed(&daemon(&home, &["--key", "nothing.pem"]), 2, &["nothing.pem does not exist"]);
@@ -74,6 +76,7 @@ fn key_files_that_are_missing_or_open_to_others_are_refused() {
 }
 
 #[test]
+#[ignore = "system: needs openssl"]
 fn a_certificate_of_another_key_is_refused() {
     let home = home();
     let (ours, other) = (key(&home, "a.pem", &["ed25519"]), key(&home, "b.pem", &["ed25519"]));
@@ -462,6 +465,7 @@ impl Drop for Tmpfs {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_full_disk_is_told_at_the_start_and_survived_while_running() {
     let home = home();
     let Some(disk) = Tmpfs::mount(home.path().join("disk"), "8m") else {

@@ -2,7 +2,7 @@
 
 use std::io::{Read, Write};
 use std::os::unix::process::ExitStatusExt;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
@@ -67,7 +67,7 @@ impl Terminal {
         let text = self.printed.text();
         let pid = text.split_once("pid=").and_then(|(_, rest)| rest.split_once('.'));
         let (pid, _) = pid.expect("the shell has said it");
-        assert!(Command::new("kill").args([name, pid]).status().expect("kill").success());
+        crate::common::signal(pid, name);
     }
 
     /// Waits until the verb has ended. Returns the exit status and all output.
@@ -129,7 +129,7 @@ fn the_full_screen_shows_the_daemon_and_gives_the_terminal_back() {
     assert!(given_back(&text) && colored(&text) && !text.contains("panicked"), "{text:?}");
 
     // The terminal is restored after signals too.
-    for signal in ["-TERM", "-INT", "-HUP"] {
+    for signal in ["TERM", "INT", "HUP"] {
         let top = Terminal::run(&alice, "top", (200, 50), &[("NO_COLOR", "1")]);
         top.printed.wait_for(&["alice", "bob"]);
         top.signal(signal);

@@ -78,6 +78,7 @@ fn forget_resting_connection(machine: &Machine, node: &Node) {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn data_reveals_a_resting_connection_that_a_firewall_has_forgotten() {
     if !Machine::allowed() {
         return;
@@ -94,6 +95,7 @@ fn data_reveals_a_resting_connection_that_a_firewall_has_forgotten() {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn a_saved_file_reveals_a_forgotten_connection_and_goes_by_a_new_one() {
     if !Machine::allowed() {
         return;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::cluster::lan::{Lan, wait_for_link};
 use crate::common::{Node, Setup, text, wait_or_say, wait_until};
-use crate::lan::{Lan, wait_for_link};
 
 /// The machine `n` of the LAN, at a fixed port and without a router.
 fn machine(lan: &Lan, n: usize, label: &str) -> Setup {
@@ -57,6 +57,7 @@ fn names(rows: &Value, field: &str) -> Vec<String> {
 const NO_DISCOVERY: &str = "network.discovery.mdns=false";
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn a_newcomer_lists_a_member_that_is_off_and_connects_to_it_without_the_inviter() {
     let Some(lan) = lan_of(3) else { return };
     let setup = |n, label| machine(&lan, n, label).set(NO_DISCOVERY);
@@ -85,6 +86,7 @@ fn a_newcomer_lists_a_member_that_is_off_and_connects_to_it_without_the_inviter(
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn members_with_new_addresses_find_each_other_and_a_stranger_learns_no_id() {
     let Some(lan) = lan_of(3) else { return };
     // A connection between link-local IPv6 addresses would outlast the change.
@@ -115,6 +117,7 @@ fn members_with_new_addresses_find_each_other_and_a_stranger_learns_no_id() {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn a_removed_device_keeps_its_name_in_old_conversations() {
     let Some(lan) = lan_of(2) else { return };
     let laptop = found(machine(&lan, 0, "laptop"));
@@ -140,6 +143,7 @@ fn a_removed_device_keeps_its_name_in_old_conversations() {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn a_host_name_is_advertised_in_invitations_and_cards() {
     let Some(lan) = lan_of(2) else { return };
     let advertise = "network.controller.listen.advertise=localhost:8123";

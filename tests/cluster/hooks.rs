@@ -58,15 +58,8 @@ fn problems(node: &Node) -> String {
 
 /// Sends a request to the API, and returns the status and the body.
 fn api(node: &Node, route: &str, body: Option<Value>) -> (u16, String) {
-    let url = format!("http://{}{route}", read(node, "state/control.addr").trim());
-    let token = format!("Bearer {}", read(node, "state/control.token").trim());
-    let config = ureq::Agent::config_builder().http_status_as_error(false).proxy(None);
-    let agent = config.build().new_agent();
-    let mut answer = match body {
-        Some(body) => agent.post(url).header("authorization", token).send_json(body),
-        None => agent.get(url).header("authorization", token).call(),
-    }
-    .unwrap();
+    let line = format!("{} {route}", if body.is_some() { "POST" } else { "GET" });
+    let mut answer = crate::common::control::request(&node.state, &line, body.as_ref()).unwrap();
     (answer.status().as_u16(), answer.body_mut().read_to_string().unwrap())
 }
 
@@ -109,6 +102,7 @@ fn the_only_peer_is_reported_down_and_up_to_hooks_and_to_events() {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn a_laptop_that_loses_its_network_blames_nobody_else() {
     if !Machine::allowed() {
         return;

@@ -67,6 +67,7 @@ pub fn wait_for_link(one: &Node, other: &Node) {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn those_of_one_network_find_each_other_without_any_address_and_nobody_else_is_dialled() {
     let Some(mut lan) = Lan::new() else { return };
     let one = lan.node("one").start();
@@ -103,6 +104,7 @@ fn those_of_one_network_find_each_other_without_any_address_and_nobody_else_is_d
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn an_interface_that_comes_later_is_used_and_a_reload_switches_it_on_and_off() {
     let Some(mut lan) = Lan::new() else { return };
     let late = lan.machine();
@@ -189,6 +191,7 @@ fn shout(host: &Machine, home: &Path, messages: &[Vec<u8>]) {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn what_strangers_shout_on_the_local_network_harms_nobody() {
     let Some(mut lan) = Lan::new() else { return };
     let mut one = lan.node("one").start();

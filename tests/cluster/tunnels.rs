@@ -7,8 +7,8 @@ use std::thread;
 
 use serde_json::Value;
 
+use crate::cluster::forwarding::{assert_refused, echo};
 use crate::common::{Node, node, program, wait_until};
-use crate::forwarding::{assert_refused, echo};
 
 fn pair() -> (Node, Node) {
     let nas = node("nas").start();

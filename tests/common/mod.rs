@@ -1,9 +1,10 @@
 //! Runs real daemons as child processes, for all tests that need them.
 //!
 //! Each node has its own home and state directory, listens on a free loopback port, and is killed on drop.
-//! Nothing waits for a fixed time: [`wait_until`] polls a condition.
-#![allow(dead_code)] // Each test binary uses a part.
+//! [`wait_until`] polls a condition, and [`clock`] lets time pass without a wait.
 
+pub mod clock;
+pub mod control;
 pub mod gateway;
 pub mod internet;
 pub mod letters;
@@ -22,6 +23,8 @@ use std::sync::{Arc, LazyLock, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
+pub use kith::os::testing::skipped;
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -53,13 +56,6 @@ pub fn wait_or_say(what: &str, mut done: impl FnMut() -> bool, state: impl Fn() 
     }
 }
 
-/// Prints why a test is skipped. Panics if `KITH_TESTS_COMPLETE` is set, because no test may be skipped then.
-pub fn skipped(why: &str) {
-    let complete = std::env::var_os("KITH_TESTS_COMPLETE").is_some();
-    assert!(!complete, "KITH_TESTS_COMPLETE is set, so nothing may be skipped, but {why}");
-    eprintln!("SKIPPED: {why}");
-}
-
 /// Creates a link with this name to the program, and returns the path of the link. The program uses the name in its
 /// messages: `kith` in packages, `node` in a checkout.
 pub fn program_called(name: &str) -> PathBuf {
@@ -79,7 +75,12 @@ pub fn program(home: &Path) -> Command {
 /// Like [`program`], started by another command such as `nsenter …`.
 fn program_within(within: &[String], home: &Path) -> Command {
     static NODE: LazyLock<PathBuf> = LazyLock::new(|| program_called("node"));
-    let mut words = within.iter().map(OsStr::new).chain([NODE.as_os_str()]);
+    isolated(&NODE, within, home)
+}
+
+/// Any build of the program, isolated from this machine's settings.
+pub fn isolated(program: &Path, within: &[String], home: &Path) -> Command {
+    let mut words = within.iter().map(OsStr::new).chain([program.as_os_str()]);
     let mut command = Command::new(words.next().expect("at least the program"));
     command.args(words).env_clear();
     if !within.is_empty() {
@@ -88,6 +89,21 @@ fn program_within(within: &[String], home: &Path) -> Command {
     command.current_dir(home).stdin(Stdio::null());
     command.env("HOME", home).env("XDG_RUNTIME_DIR", home.join("run")).env("RUST_BACKTRACE", "1");
     command
+}
+
+/// Sends a signal to a process that the test has started.
+pub fn signal(pid: impl ToString, name: &str) {
+    let signal = match name {
+        "CONT" => Signal::CONT,
+        "HUP" => Signal::HUP,
+        "INT" => Signal::INT,
+        "KILL" => Signal::KILL,
+        "STOP" => Signal::STOP,
+        "TERM" => Signal::TERM,
+        _ => panic!("no test has needed SIG{name} so far"),
+    };
+    let pid = pid.to_string().parse().ok().and_then(Pid::from_raw).expect("a process id");
+    kill_process(pid, signal).expect("it runs");
 }
 
 /// Runs the program and waits for its end.
@@ -339,11 +355,17 @@ impl Node {
 
     /// Runs a verb with this daemon.
     pub fn ask(&self, args: &[&str]) -> Done {
+        Done::of(self.command(args).output().expect("starts"))
+    }
+
+    /// A verb for this daemon.
+    pub fn command(&self, args: &[&str]) -> Command {
         let (mut command, state) = match &self.windows {
             Some(exe) => (wine::program(exe, self.home.path()), wine::path(&self.state).into()),
             None => (program_within(&self.within, self.home.path()), self.state.clone()),
         };
-        Done::of(command.env("KITH_STATE", state).args(args).output().expect("starts"))
+        command.env("KITH_STATE", state).args(args);
+        command
     }
 
     /// Runs a verb that must succeed, and returns its output.
@@ -358,16 +380,27 @@ impl Node {
         serde_json::from_str(&self.tell(&[verb, "--json"])).expect("JSON")
     }
 
+    /// The same from the API where the test can reach it. Polling that costs far less than
+    /// commands.
+    pub fn poll(&self, verb: &str) -> Value {
+        if !self.within.is_empty() || self.windows.is_some() {
+            return self.json(verb);
+        }
+        let answer = control::get(&self.state, &format!("/api/v1/{verb}"));
+        let answer = answer.and_then(|mut body| body.read_json());
+        answer.unwrap_or_else(|error| panic!("{} {verb}: {error}\n{}", self.label, self.stderr()))
+    }
+
     /// The state of another node in this node's graph; empty if the graph does not have that node.
     pub fn sees(&self, id: &str) -> String {
-        let graph = self.json("graph");
+        let graph = self.poll("graph");
         let nodes = graph["nodes"].as_array().expect("nodes").clone();
         nodes.iter().find(|n| n["id"] == id).map_or_else(String::new, |n| text(&n["state"]))
     }
 
     /// The row of a peer in this node's list of peers; null if the peer is not in the list.
     pub fn peer(&self, id: &str) -> Value {
-        let peers = self.json("peers");
+        let peers = self.poll("peers");
         let rows = peers["peers"].as_array().expect("peers").clone();
         rows.into_iter().find(|p| p["id"] == id).unwrap_or(Value::Null)
     }
@@ -378,11 +411,8 @@ impl Node {
 
     /// The value of a series in `/metrics`; 0 if it is missing.
     pub fn metric(&self, series: &str) -> f64 {
-        let read = |name| std::fs::read_to_string(self.state.join(name)).expect("it is there");
-        let url = format!("http://{}/metrics", read("control.addr").trim());
-        let token = format!("Bearer {}", read("control.token").trim());
-        let answer = ureq::get(url).header("authorization", token).call();
-        let text = answer.expect("answered").body_mut().read_to_string().expect("text");
+        let mut answer = control::get(&self.state, "/metrics").expect("answered");
+        let text = answer.read_to_string().expect("text");
         let sample = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
         sample.map_or(0.0, |value| value.parse().expect("a number"))
     }
@@ -392,9 +422,7 @@ impl Node {
     }
 
     pub fn signal(&self, name: &str) {
-        let pid = self.pid().to_string();
-        let sent = Command::new("kill").args([&format!("-{name}"), &pid]).status();
-        assert!(sent.expect("kill").success(), "{} is gone", self.label);
+        signal(self.pid(), name);
     }
 
     pub fn ended(&mut self) -> Option<ExitStatus> {
@@ -488,14 +516,14 @@ pub fn agreed(graph: &Value) -> (Vec<String>, Vec<String>) {
 pub fn wait_for_full_mesh(nodes: &[Node]) {
     let pairs = nodes.len() * (nodes.len() - 1) / 2;
     let full = || {
-        let first = nodes[0].json("graph");
+        let first = nodes[0].poll("graph");
         let links = first["links"].as_array().expect("links").clone();
         let confirmed = links.iter().all(|l| l["state"] == "confirmed" && l["rtt_us"] != 0);
         let alive = first["nodes"].as_array().expect("nodes").iter();
         links.len() == pairs
             && confirmed
             && alive.filter(|n| n["state"] == "alive").count() == nodes.len()
-            && nodes[1..].iter().all(|n| agreed(&n.json("graph")) == agreed(&first))
+            && nodes[1..].iter().all(|n| agreed(&n.poll("graph")) == agreed(&first))
     };
     wait_or_say(&format!("a full mesh of {}", nodes.len()), full, || {
         nodes.iter().map(|n| format!("{}:\n{}", n.label, n.tell(&["graph"]))).collect()

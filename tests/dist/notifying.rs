@@ -137,7 +137,7 @@ fn a_restart_is_not_reported_as_a_stop() {
     let manager = Manager::new();
     let alice = manager.starts(node("alice"));
     manager.hear_until("READY=1");
-    assert_eq!(crate::restarting::restart(&alice).0, 200);
+    assert_eq!(crate::dist::restarting::restart(&alice).0, 200);
     let heard = manager.hear_until("READY=1");
     assert!(!heard.contains(&"STOPPING=1".into()), "systemd would end the process: {heard:?}");
     manager.hear_until("WATCHDOG=1");

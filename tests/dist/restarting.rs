@@ -1,31 +1,17 @@
 //! `POST restart`: the daemon comes back in the same process, or keeps running.
 
 use std::fs;
-use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpListener;
 
 use serde_json::{Value, json};
 
-use crate::common::{LONG, Node, node, text, wait_until};
+use crate::common::{Node, control, node, text, wait_until};
 
 /// The status and body of the answer; `None` while the daemon does not answer.
 fn request(node: &Node, method: &str, path: &str, body: &Value) -> Option<(u16, Value)> {
-    let addr = fs::read_to_string(node.state.join("control.addr")).ok()?;
-    let token = fs::read_to_string(node.state.join("control.token")).ok()?;
-    let body = if body.is_null() { String::new() } else { body.to_string() };
-    let mut stream = TcpStream::connect(&addr).ok()?;
-    stream.set_read_timeout(Some(LONG)).expect("not zero");
-    let head = format!(
-        "{method} /api/v1/{path} HTTP/1.1\r\nHost: {addr}\r\nAuthorization: Bearer {}\r\n\
-         Content-Type: application/json\r\nContent-Length: {}\r\nConnection: close\r\n\r\n",
-        token.trim(),
-        body.len()
-    );
-    stream.write_all((head + &body).as_bytes()).ok()?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).ok()?;
-    let (head, body) = answer.split_once("\r\n\r\n")?;
-    Some((head.split(' ').nth(1)?.parse().ok()?, serde_json::from_str(body).ok()?))
+    let (line, body) = (format!("{method} /api/v1/{path}"), Some(body).filter(|b| !b.is_null()));
+    let mut answer = control::request(&node.state, &line, body).ok()?;
+    Some((answer.status().as_u16(), answer.body_mut().read_json().ok()?))
 }
 
 pub fn restart(node: &Node) -> (u16, Value) {

@@ -8,10 +8,10 @@ use std::process::{Child, Command, Stdio};
 use kith::folders::sqlite::{Soundness, soundness};
 
 use crate::common::{Done, wait_until};
-use crate::machine::{
+use crate::folders::machine::{
     Machine, converge, mentions, names, noise, running, share, sharing, stopped, sync, texts,
 };
-use crate::mounts::Disk;
+use crate::folders::mounts::Disk;
 
 /// Runs each line as an SQL statement, and prints the first value of its result.
 const SHELL: &str = "import sqlite3, sys
@@ -66,6 +66,7 @@ fn rows(machine: &Machine, path: &str) -> usize {
 }
 
 #[test]
+#[ignore = "system: needs python3"]
 fn an_open_database_arrives_as_one_sound_file_with_every_committed_row() {
     let [desk, nas] = sharing(["desk", "nas"]);
     for mode in ["wal", "delete", "persist"] {
@@ -91,6 +92,7 @@ fn an_open_database_arrives_as_one_sound_file_with_every_committed_row() {
 }
 
 #[test]
+#[ignore = "system: needs python3"]
 fn a_database_waits_for_its_program_and_two_writers_give_two_whole_databases() {
     let [desk, nas] = sharing(["desk", "nas"]);
     drop(Program::create(&desk, "a.db", "wal"));
@@ -110,6 +112,7 @@ fn a_database_waits_for_its_program_and_two_writers_give_two_whole_databases() {
 }
 
 #[test]
+#[ignore = "system: needs python3"]
 fn the_log_of_a_crashed_program_is_published_and_never_applied_to_another_version() {
     let [mut desk, nas] = sharing(["desk", "nas"]);
     let mut program = Program::create(&desk, "a.db", "wal");
@@ -161,6 +164,7 @@ fn a_file_that_changes_faster_than_it_can_be_sent_arrives() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn damage_is_repaired_from_a_member_but_an_edit_that_keeps_its_date_is_published() {
     let [mut desk, nas] = running(["desk", "nas"]);
     let Some(disk) = Disk::ext4(&desk.at("notes")) else { return };
@@ -207,6 +211,7 @@ fn a_member_that_ignores_a_file_is_not_known_to_have_everything() {
 }
 
 #[test]
+#[ignore = "system: needs python3"]
 fn a_corrupt_database_does_not_replace_a_sound_one() {
     let [desk, nas] = sharing(["desk", "nas"]);
     let mut program = Program::create(&desk, "a.db", "delete");
@@ -257,6 +262,7 @@ for n in range(24):
 "#;
 
 #[test]
+#[ignore = "system: needs python3"]
 fn the_check_of_databases_agrees_with_sqlite() {
     let dir = tempfile::tempdir().unwrap();
     let made =
@@ -272,6 +278,7 @@ fn the_check_of_databases_agrees_with_sqlite() {
 }
 
 #[test]
+#[ignore = "system: needs python3"]
 fn only_its_author_deletes_a_companion_that_was_synced() {
     for author in 0..2 {
         let machines = sharing(["desk", "nas"]);

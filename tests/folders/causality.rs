@@ -3,8 +3,10 @@
 use std::fs::File;
 use std::io::Write;
 
-use crate::machine::{Machine, converge, files_in, list, names, running, share, sharing, texts};
-use crate::mounts::Disk;
+use crate::folders::machine::{
+    Machine, converge, files_in, list, names, running, share, sharing, texts,
+};
+use crate::folders::mounts::Disk;
 
 /// Two machines with three files.
 fn with_files() -> (Machine, Machine) {
@@ -127,6 +129,7 @@ fn a_file_that_is_moved_back_while_the_folder_is_left_is_not_deleted() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_stick_that_is_plugged_in_again_does_not_resurrect_files_deleted_meanwhile() {
     let [desk, mut lap] = running(["desk", "lap"]);
     let Some(stick) = Disk::stick(&lap.at("notes")) else { return };
@@ -211,6 +214,7 @@ fn an_offline_edit_survives_two_renames_of_its_directory() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_rename_that_only_changes_case_reaches_offline_members_on_any_disk() {
     let [desk, mut nas, mut lap] = running(["desk", "nas", "lap"]);
     let Some(_stick) = Disk::stick(&lap.at("notes")) else { return };
@@ -227,6 +231,7 @@ fn a_rename_that_only_changes_case_reaches_offline_members_on_any_disk() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn files_of_one_size_and_date_keep_their_contents_when_they_are_renamed_on_a_replugged_stick() {
     let [mut lap, desk] = running(["lap", "desk"]);
     let Some(stick) = Disk::stick(&lap.at("notes")) else { return };
@@ -254,6 +259,7 @@ fn files_of_one_size_and_date_keep_their_contents_when_they_are_renamed_on_a_rep
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_writer_that_crashes_before_its_index_is_saved_causes_no_conflict() {
     let [mut desk, nas] = running(["desk", "nas"]);
     let Some(disk) = Disk::ext4(&desk.at("notes")) else { return };

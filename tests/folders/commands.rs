@@ -5,7 +5,7 @@ use std::thread::sleep;
 use std::time::{Duration, SystemTime};
 
 use crate::common::text;
-use crate::machine::{
+use crate::folders::machine::{
     Machine, TIMED_OUT, column, converge, disk_use, files_in, list, names, row_of, running, share,
     sharing, sync, texts,
 };
@@ -34,10 +34,11 @@ fn save_each(machine: &Machine, other: &Machine, path: &str, texts: &[&str]) {
 }
 
 #[test]
+#[ignore = "system: takes long"]
 fn one_command_restores_a_source_tree_on_the_machine_that_overwrote_and_deleted_it() {
     let [desk, nas, lap] = running(["desk", "nas", "lap"]);
     desk.sh(&format!("cp -a '{}/src' notes", env!("CARGO_MANIFEST_DIR")));
-    let original = crate::contents(&desk.path(""));
+    let original = crate::folders::contents(&desk.path(""));
     share(&[&desk, &nas, &lap]);
     let files = converge(&[&desk, &nas, &lap]);
     assert!(files.len() > 300);
@@ -53,7 +54,7 @@ fn one_command_restores_a_source_tree_on_the_machine_that_overwrote_and_deleted_
     assert_eq!(desk.files(), files);
     assert_eq!(converge(&[&desk, &nas, &lap]), files);
     for machine in [&desk, &nas, &lap] {
-        assert_eq!(crate::contents(&machine.path("")), original, "dates and modes");
+        assert_eq!(crate::folders::contents(&machine.path("")), original, "dates and modes");
     }
 }
 

@@ -1,6 +1,6 @@
 //! Conflicts are listed, compared and resolved, and a resolution loses nothing.
 
-use crate::machine::*;
+use crate::folders::machine::*;
 
 /// Changes files on both machines at once. The edits of `winner` are the later ones.
 fn diverge(loser: &Machine, winner: &Machine, edits: &[(&str, &str, &str)]) {

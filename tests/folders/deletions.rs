@@ -5,17 +5,19 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use crate::common::text;
-use crate::machine::{
-    Files, Machine, converge, list, names, row_of, running, share, sharing, sync,
+use crate::folders::machine::{
+    Files, Machine, converge, list, names, pass, row_of, running, share, sharing, sharing_a_clock,
+    sync,
 };
-use crate::mounts::Disk;
+use crate::folders::mounts::Disk;
 
-/// Longer than a mass deletion takes to settle. A test waits this long to show that nothing is published.
+/// Longer than a mass deletion takes to settle. A test lets this time pass to show that nothing is
+/// published.
 const SETTLED: Duration = Duration::from_secs(4);
 
 /// Two machines with 24 files.
 fn with_files() -> (Machine, Machine, Files) {
-    let [desk, nas] = sharing(["desk", "nas"]);
+    let [desk, nas] = sharing_a_clock(["desk", "nas"]);
     desk.fill("letters", 12);
     desk.fill("photos/2024", 12);
     let files = converge(&[&desk, &nas]);
@@ -27,7 +29,7 @@ fn a_root_that_is_swapped_for_a_link_while_the_daemon_runs_deletes_nothing() {
     let (desk, nas, files) = with_files();
     nas.sh("mkdir big; mv notes big/; ln -s big/notes notes");
     nas.try_folder(&["rescan", "notes"]);
-    sleep(SETTLED);
+    pass(SETTLED, &[&desk, &nas]);
     assert_eq!(desk.files(), files);
 
     nas.folder(&["move", "notes", "big/notes"]);
@@ -49,7 +51,7 @@ fn an_unfinished_copy_of_the_root_holds_its_deletions_until_the_files_are_fetche
     nas.crash();
     nas.start();
     nas.until_held("replaced");
-    sleep(SETTLED);
+    pass(SETTLED, &[&desk, &nas]);
     assert_eq!(desk.files(), files);
     nas.folder(&["revert", "notes"]);
     assert_eq!(converge(&[&desk, &nas]), files);
@@ -83,7 +85,7 @@ fn a_backup_that_is_unpacked_into_the_same_directory_undoes_nothing_elsewhere() 
     nas.sh("find notes -mindepth 1 -delete; cp -a backup/. notes");
     nas.start();
     nas.until_held("restored");
-    sleep(SETTLED);
+    pass(SETTLED, &[&desk, &nas]);
     assert_eq!(desk.files(), files);
     nas.folder(&["revert", "notes"]);
     assert_eq!(converge(&[&desk, &nas]), files);
@@ -106,6 +108,7 @@ fn a_root_that_is_removed_file_by_file_deletes_nothing_and_can_be_downloaded_aga
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_removal_of_the_root_that_takes_long_in_ignored_files_deletes_nothing() {
     let [desk, nas] = running(["desk", "nas"]);
     let Some(_disk) = Disk::in_memory(&nas.at("disk"), 64) else { return };
@@ -138,7 +141,7 @@ fn state_from_before_an_exclusion_does_not_publish_the_deletion_of_the_excluded_
     nas.sh("rm -r state; mv backup state");
     nas.start();
     nas.until_held("restored");
-    sleep(SETTLED);
+    pass(SETTLED, &[&desk, &nas]);
     assert_eq!(desk.files(), files);
 }
 
@@ -160,7 +163,7 @@ fn state_from_before_an_ignore_rule_does_not_publish_the_deletion_of_the_ignored
     nas.start();
     desk.start();
     nas.until_held("restored");
-    sleep(SETTLED);
+    pass(SETTLED, &[&desk, &nas]);
     assert_eq!(desk.files(), files);
 }
 
@@ -171,7 +174,7 @@ fn state_that_is_restored_without_the_files_deletes_nothing() {
     nas.sh("rm -r notes; mkdir notes; echo new >notes/first");
     nas.start();
     nas.until("it stops", |status| status["stopped"] == "root_missing");
-    sleep(SETTLED);
+    pass(SETTLED, &[&desk, &nas]);
     assert_eq!(desk.files(), files);
 
     nas.folder(&["revert", "notes"]);
@@ -181,6 +184,7 @@ fn state_that_is_restored_without_the_files_deletes_nothing() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn files_on_a_missing_submount_stay_while_other_deletions_propagate() {
     let [desk, mut nas] = running(["desk", "nas"]);
     let Some(disk) = Disk::bound(&nas.path("media/card"), &nas.at("card")) else { return };
@@ -204,12 +208,13 @@ fn files_on_a_missing_submount_stay_while_other_deletions_propagate() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_disk_that_is_mounted_over_a_directory_deletes_nothing_that_it_hides() {
     let (desk, nas, files) = with_files();
     let Some(_disk) = Disk::in_memory(&nas.path("photos"), 16) else { return };
     nas.folder(&["rescan", "notes"]);
     nas.until_held("replaced");
-    sleep(SETTLED);
+    pass(SETTLED, &[&desk, &nas]);
     assert_eq!(desk.files(), files);
 }
 

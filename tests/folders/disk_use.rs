@@ -6,10 +6,10 @@ use std::os::unix::fs::MetadataExt;
 use std::process::Command;
 
 use crate::common::{Done, skipped};
-use crate::machine::{
+use crate::folders::machine::{
     Machine, converge, disk_use, mentions, noise, running, share, sharing, stopped, summary,
 };
-use crate::mounts::Disk;
+use crate::folders::mounts::Disk;
 
 const MIB: usize = 1 << 20;
 
@@ -61,11 +61,12 @@ fn the_state_before_a_mass_rewrite_outlasts_the_cap_and_later_rewrites() {
     }
     let status = desk.until("an alert", |status| status["alerts"][0]["rewritten"] == 12);
     let before_ms = status["alerts"][0]["before_ms"].as_u64().expect("a time");
-    desk.folder(&["restore", "notes", "--at", &crate::commands::time(before_ms)]);
+    desk.folder(&["restore", "notes", "--at", &crate::folders::commands::time(before_ms)]);
     assert_eq!(converge(&[&desk, &nas]), files);
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn old_versions_make_room_on_a_small_disk_and_protected_ones_ask_for_a_purge() {
     let [desk, nas] = running(["desk", "nas"]);
     let Some(disk) = Disk::in_memory(&nas.at("notes"), 20) else { return };
@@ -88,6 +89,7 @@ fn old_versions_make_room_on_a_small_disk_and_protected_ones_ask_for_a_purge() {
 }
 
 #[test]
+#[ignore = "system: needs faketime"]
 fn a_clock_that_is_years_ahead_expires_nothing() {
     let asked =
         Command::new("faketime").args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"]).output();

@@ -5,9 +5,9 @@ use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
-use super::common::{Node, wait_or_say};
 use super::mounts::{Disk, text};
 use super::{linked, notes};
+use crate::common::{Node, wait_or_say};
 
 /// Adds a folder on the first node, and joins it on the second node with a directory on the disk.
 fn share(nodes: &[Node], disk: &Disk) -> PathBuf {
@@ -28,6 +28,7 @@ fn holds(path: &Path, text: &str) -> bool {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_full_disk_and_a_write_protected_one_keep_waiting_only_what_they_must() {
     let nodes = linked(&["desk", "nas"]);
     let Some(disk) = Disk::in_memory(&nodes[1].home.path().join("disk"), 4) else { return };
@@ -55,6 +56,7 @@ fn a_full_disk_and_a_write_protected_one_keep_waiting_only_what_they_must() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_stick_takes_what_it_can_and_may_be_unplugged() {
     let nodes = linked(&["desk", "lap"]);
     let Some(disk) = Disk::stick(&nodes[1].home.path().join("disk")) else { return };

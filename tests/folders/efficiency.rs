@@ -5,8 +5,10 @@ use std::io::Write;
 use std::os::unix::fs::{FileExt, MetadataExt};
 
 use crate::common::wait_until;
-use crate::machine::{Machine, converge, disk_use, noise, running, share, sharing, stopped};
-use crate::mounts::Disk;
+use crate::folders::machine::{
+    Machine, converge, disk_use, noise, running, share, sharing, stopped,
+};
+use crate::folders::mounts::Disk;
 
 const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
@@ -170,6 +172,7 @@ fn a_file_that_cannot_be_read_does_not_hold_back_its_bundle() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn versions_and_copies_share_disk_blocks_where_the_file_system_can() {
     let [desk, nas] = running(["desk", "nas"]);
     let Some(disk) = Disk::xfs(&nas.at("notes")) else { return };

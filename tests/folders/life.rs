@@ -17,8 +17,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use self::people::{People, Places, places};
-use crate::machine::{Machine, column, list, mentions, share, stopped};
-use crate::mounts::Disk;
+use crate::folders::machine::{Machine, column, list, mentions, share, stopped};
+use crate::folders::mounts::Disk;
 
 /// The rules that always apply. Each machine has its own.
 const RULES: &str = "/.kithignore\n*.secret\n";
@@ -347,26 +347,31 @@ fn people_live(disk: Option<&str>) {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn after_a_week_of_life_and_accidents_all_invariants_hold() {
     people_live(None);
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn the_invariants_hold_with_a_disk_like_fat() {
     people_live(Some("fat"));
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn the_invariants_hold_with_a_disk_like_ntfs() {
     people_live(Some("ntfs"));
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn the_invariants_hold_with_a_disk_like_smb() {
     people_live(Some("smb"));
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn the_invariants_hold_with_a_disk_like_apfs() {
     people_live(Some("apfs"));
 }

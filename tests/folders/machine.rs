@@ -6,11 +6,14 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
+use rustix::process::Pid;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 
+use crate::common::clock::Clock;
 pub use crate::common::noise;
 use crate::common::{Done, LONG, Node, node, text, wait_or_say, wine};
 
@@ -29,6 +32,8 @@ pub struct Machine {
     /// The logs of earlier runs.
     logs: String,
     addresses: Addresses,
+    /// None for the real one.
+    clock: Option<Arc<Mutex<Clock>>>,
     /// Settings, environment variables and a wrapper command for the next start.
     pub settings: Vec<String>,
     pub env: Vec<(&'static str, String)>,
@@ -47,6 +52,7 @@ pub fn stopped<const N: usize>(labels: [&str; N]) -> [Machine; N] {
         id: String::new(),
         logs: String::new(),
         addresses: addresses.clone(),
+        clock: None,
         settings: Vec::new(),
         env: Vec::new(),
         within: Vec::new(),
@@ -66,6 +72,31 @@ pub fn sharing<const N: usize>(labels: [&str; N]) -> [Machine; N] {
     let machines = running(labels);
     share(&machines.each_ref());
     machines
+}
+
+/// The same on a clock that [`pass`] can move.
+pub fn sharing_a_clock<const N: usize>(labels: [&str; N]) -> [Machine; N] {
+    let mut machines = stopped(labels);
+    let clock = Clock::new(machines[0].home.path());
+    let env = clock.environment().map(|(name, path)| (name, path.display().to_string()));
+    let clock = Arc::new(Mutex::new(clock));
+    for machine in &mut machines {
+        (machine.env, machine.clock) = (env.to_vec(), Some(clock.clone()));
+        machine.start();
+    }
+    share(&machines.each_ref());
+    machines
+}
+
+/// Lets time pass for machines from [`sharing_a_clock`]. They do all that falls due meanwhile.
+pub fn pass(time: Duration, machines: &[&Machine]) {
+    let pid =
+        |machine: &&Machine| Pid::from_raw(machine.node().pid().cast_signed()).expect("a pid");
+    let clock = machines[0].clock.as_ref().expect("they share a clock");
+    clock
+        .lock()
+        .expect("no panic while locked")
+        .pass(time, &Vec::from_iter(machines.iter().map(pid)));
 }
 
 /// Adds the folder on the first machine, joins it on the others, and syncs it.
@@ -268,7 +299,7 @@ impl Machine {
 
     /// The status of the only folder.
     pub fn status(&self) -> Value {
-        self.node().json("folders")["folders"][0].take()
+        self.node().poll("folders")["folders"][0].take()
     }
 
     /// Waits until the status meets a condition, and returns it.

@@ -8,8 +8,10 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::common::{Done, program, wait_until};
-use crate::machine::{Machine, converge, list, names, share, sharing, stopped, texts, walk};
-use crate::mounts::Disk;
+use crate::folders::machine::{
+    Machine, converge, list, names, share, sharing, stopped, texts, walk,
+};
+use crate::folders::mounts::Disk;
 
 fn with_disk(profile: &str) -> [Machine; 2] {
     let mut machines = stopped(["desk", "lap"]);
@@ -88,6 +90,7 @@ fn the_self_test_passes_inside_a_folder_and_leaves_the_real_node_alone() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn the_self_test_passes_on_exfat_and_folder_add_names_the_same_limits() {
     let [mut desk] = stopped(["desk"]);
     let Some(stick) = Disk::stick(&desk.at("stick")) else { return };
@@ -119,6 +122,7 @@ fn the_self_test_names_the_guarantee_that_is_broken() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn the_self_test_names_the_file_system_and_does_not_blame_a_full_one() {
     let home = TempDir::new().unwrap();
     let Some(disk) = Disk::in_memory(&home.path().join("disk"), 12) else { return };

@@ -4,10 +4,10 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 
 use crate::common::skipped;
-use crate::machine::{
+use crate::folders::machine::{
     Machine, converge, files_in, list, mentions, names, running, share, sharing, stopped, sync,
 };
-use crate::mounts::Disk;
+use crate::folders::mounts::Disk;
 
 fn mode(machine: &Machine, path: &str) -> u32 {
     fs::symlink_metadata(machine.path(path)).expect("there").mode() & 0o7777
@@ -137,6 +137,7 @@ fn a_member_that_deletes_the_rules_gets_no_file_that_they_ignored_here() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn replaced_rules_follow_a_renamed_directory_on_a_disk_without_creation_times() {
     let [mut desk, mut guest] = stopped(["desk", "guest"]);
     let Some(_disk) = Disk::stick(&desk.at("notes")) else { return };
@@ -159,6 +160,7 @@ fn replaced_rules_follow_a_renamed_directory_on_a_disk_without_creation_times() 
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_private_path_that_is_itself_renamed_stays_private_on_a_disk_without_creation_times() {
     let [mut desk, mut guest] = stopped(["desk", "guest"]);
     let Some(disk) = Disk::stick(&desk.at("notes")) else { return };
@@ -196,6 +198,7 @@ fn a_private_path_that_is_itself_renamed_stays_private_on_a_disk_without_creatio
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_rename_that_only_changes_the_case_publishes_nothing_on_a_disk_that_ignores_it() {
     let [mut desk, mut guest] = stopped(["desk", "guest"]);
     let Some(_disk) = Disk::stick(&desk.at("notes")) else { return };
@@ -222,6 +225,7 @@ fn a_rename_that_only_changes_the_case_publishes_nothing_on_a_disk_that_ignores_
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn public_copies_of_private_files_stay_synced_when_their_parent_is_renamed_on_a_stick() {
     let [desk, guest] = running(["desk", "guest"]);
     let Some(_disk) = Disk::stick(&desk.at("notes")) else { return };
@@ -282,6 +286,7 @@ fn permissions_do_not_widen_when_files_and_directories_are_replaced() {
 }
 
 #[test]
+#[ignore = "system: needs root"]
 fn setgid_and_default_acls_grant_reading_and_no_more_under_the_umask_of_the_system_unit() {
     if !rustix::process::geteuid().is_root() {
         return skipped("only root can give a directory to any group");
@@ -324,6 +329,7 @@ fn neither_syncing_nor_restoring_follows_a_link_out_of_the_folder() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_folder_goes_on_after_a_cleaner_has_removed_its_own_directory() {
     let [desk, nas] = running(["desk", "nas"]);
     // The folder waits while any files are being removed from its disk.

@@ -12,8 +12,8 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::common::{Done, program, text, wait_until};
-use crate::machine::{Files, Machine, files_in, mentions, row_of, running};
-use crate::sharing::{enable_list, until_offered};
+use crate::folders::machine::{Files, Machine, files_in, mentions, row_of, running};
+use crate::folders::sharing::{enable_list, until_offered};
 
 const KIB: usize = 1 << 10;
 /// The replica's directory, in its home.

@@ -3,7 +3,9 @@
 use serde_json::Value;
 
 use crate::common::{Done, node, text, wait_or_say};
-use crate::machine::{Machine, column, converge, list, mentions, row_of, running, sharing};
+use crate::folders::machine::{
+    Machine, column, converge, list, mentions, row_of, running, sharing,
+};
 
 fn offers(machine: &Machine) -> Value {
     machine.node().json("folders")["offers"].take()

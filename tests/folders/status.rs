@@ -5,29 +5,27 @@ use std::io::{BufRead, BufReader};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use crate::common::{LONG, skipped};
-use crate::machine::{
+use crate::common::clock::Clock;
+use crate::common::{LONG, control, skipped};
+use crate::folders::machine::{
     Machine, TIMED_OUT, column, converge, list, mentions, noise, row_of, running, share, sharing,
     stopped,
 };
-use crate::mounts::Disk;
+use crate::folders::mounts::Disk;
 
 /// The body of the answer to a GET request to the daemon's API.
 fn get(machine: &Machine, route: &str) -> impl BufRead {
-    let read = |name: &str| fs::read_to_string(machine.at("state").join(name)).expect("there");
-    let request = ureq::get(format!("http://{}/{route}", read("control.addr").trim()))
-        .header("Authorization", format!("Bearer {}", read("control.token").trim()));
-    let answer = request.config().proxy(None).timeout_global(Some(LONG)).build().call();
-    BufReader::new(answer.expect("an answer").into_body().into_reader())
+    BufReader::new(control::get(&machine.at("state"), route).expect("an answer").into_reader())
 }
 
 fn metric(machine: &Machine, name: &str) -> f64 {
-    let mut lines = get(machine, "metrics").lines().map_while(Result::ok);
+    let mut lines = get(machine, "/metrics").lines().map_while(Result::ok);
     let line = lines.find(|line| line.starts_with(&format!("kith_{name}{{"))).expect("a sample");
     line.rsplit(' ').next().and_then(|value| value.parse().ok()).expect("a number")
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn writes_through_a_memory_map_that_leave_the_timestamp_alone_are_found() {
     let [desk, nas] = running(["desk", "nas"]);
     // On tmpfs, only the first write to a mapped page sets the timestamp.
@@ -66,6 +64,7 @@ fn a_change_through_one_hard_link_arrives_under_every_name() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn saves_of_equal_length_within_one_tick_of_a_coarse_clock_all_arrive() {
     let [desk, nas] = running(["desk", "nas"]);
     let Some(_disk) = Disk::coarse(&desk.at("notes")) else { return };
@@ -95,6 +94,7 @@ fn a_change_in_a_directory_that_has_just_arrived_is_found() {
 }
 
 #[test]
+#[ignore = "system: needs a user namespace"]
 fn folders_are_polled_and_say_so_on_a_network_disk_and_beyond_the_watch_limit() {
     const LIMITED: &str = "echo 4 >/proc/sys/user/max_inotify_watches && exec \"$@\"";
     let within = vec!["unshare", "-Ur", "sh", "-c", LIMITED, "sh"];
@@ -191,7 +191,8 @@ fn wait_does_not_succeed_before_a_transfer_ends_so_the_original_can_be_deleted_a
 fn wait_times_out_when_the_daemon_hangs() {
     let [desk] = running(["desk"]);
     desk.node().signal("STOP");
-    let done = desk.try_wait_for(&[], 1);
+    let mut wait = desk.node().command(&["folder", "wait", "--timeout", "1"]);
+    let done = Clock::new(desk.home.path()).hurry(&mut wait);
     assert_eq!(done.code, TIMED_OUT, "{done:?}");
     assert!(done.stderr.contains("did not answer within 7 seconds"), "{done:?}");
 }
@@ -200,7 +201,8 @@ fn wait_times_out_when_the_daemon_hangs() {
 fn a_command_without_a_timeout_ends_when_the_daemon_hangs() {
     let [desk] = running(["desk"]);
     desk.node().signal("STOP");
-    let done = desk.node().ask(&["folder", "add", "."]);
+    let done =
+        Clock::new(desk.home.path()).hurry(&mut desk.node().command(&["folder", "add", "."]));
     assert_eq!(done.code, TIMED_OUT, "{done:?}");
     assert!(done.stderr.contains("did not answer within 25 seconds"), "{done:?}");
 }
@@ -248,7 +250,7 @@ fn a_stopped_folder_appears_in_status_doctor_events_and_metrics() {
     desk.add(&[]);
     desk.until_state("alone");
     assert_eq!(metric(&desk, "folder_problems"), 0.0);
-    let mut events = get(&desk, "api/v1/events").lines().map_while(Result::ok);
+    let mut events = get(&desk, "/api/v1/events").lines().map_while(Result::ok);
     desk.sh("mv notes elsewhere");
     assert!(events.any(|line| line.contains("missing")), "no event");
     assert_eq!([metric(&desk, "folder_stopped"), metric(&desk, "folder_problems")], [1.0, 1.0]);

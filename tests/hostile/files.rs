@@ -14,9 +14,9 @@ use sha2::{Digest, Sha256};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::oneshot;
 
-use crate::client::Hostile;
 use crate::common::{LONG, wait_or_say, wait_until};
-use crate::target::Target;
+use crate::hostile::client::Hostile;
+use crate::hostile::target::Target;
 
 const MIB: usize = 1 << 20;
 const FLOOD: Duration = Duration::from_secs(4);
@@ -172,6 +172,7 @@ async fn what_is_not_held_is_denied_and_a_request_used_twice_ends_the_link() {
 }
 
 #[tokio::test]
+#[ignore = "system: takes long"]
 async fn floods_of_questions_and_tales_about_files_change_nothing() {
     let target = Target::start(&[]);
     let path = target.node.home.path().join("film");

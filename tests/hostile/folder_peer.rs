@@ -17,8 +17,8 @@ use kith::wire::{BlockHeader, Frame, GIVE_BYTES, Hello, decode, encode, is_block
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
-use crate::client::{Hostile, VER, card};
 use crate::common::{LONG, Node, wait_until};
+use crate::hostile::client::{Hostile, VER, card};
 
 /// Makes the bytes with which the peer answers a frame.
 pub type Answer = Box<dyn FnMut(&FolderFrame) -> Vec<u8> + Send>;

@@ -22,8 +22,8 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 
 use crate::common::{Done, LONG, Node, wait_or_say, wait_until};
-use crate::folder_peer::{Answer, FolderPeer, blocks, bytes_of};
-use crate::target::Target;
+use crate::hostile::folder_peer::{Answer, FolderPeer, blocks, bytes_of};
+use crate::hostile::target::Target;
 
 const CURRENT: &str = "the current text";
 const EARLIER: &str = "an earlier text";
@@ -553,6 +553,7 @@ fn a_member_that_never_answers_blocks_no_other_file_and_is_replaced_as_a_source(
 }
 
 #[test]
+#[ignore = "system: takes long"]
 fn a_history_that_never_ends_does_not_block_a_restore() {
     let shared = Shared::start();
     let after = |cursor: &Cursor| match cursor {
@@ -596,6 +597,7 @@ fn a_history_that_lies_restores_nothing_outside_and_nothing_from_a_read_only_mem
 }
 
 #[test]
+#[ignore = "system: takes long"]
 fn floods_of_every_folder_frame_change_nothing() {
     let shared = Shared::start();
     for role in [Role::Stranger, Role::Reader, Role::Writer] {

@@ -7,9 +7,9 @@ use kith::wire::bounded::{List, Text};
 use kith::wire::{Frame, encode};
 use tokio::io::AsyncWriteExt;
 
-use crate::client::{Hostile, Key, VER, card};
 use crate::common::wait_until;
-use crate::target::Target;
+use crate::hostile::client::{Hostile, Key, VER, card};
+use crate::hostile::target::Target;
 
 /// A frame with this length field, which may be wrong.
 fn framed(len: u32, rest: &[u8]) -> Vec<u8> {

@@ -14,9 +14,9 @@ use kith::wire::Frame;
 use kith::wire::bounded::{Blob, List, Text};
 use tokio::net::TcpSocket;
 
-use crate::client::{Hostile, Key, Liar, VER, card};
 use crate::common::{wait_or_say, wait_until};
-use crate::target::Target;
+use crate::hostile::client::{Hostile, Key, Liar, VER, card};
+use crate::hostile::target::Target;
 
 /// Duration of a flood; longer than the silence after which a peer is dropped.
 const FLOOD: Duration = Duration::from_secs(5);
@@ -262,6 +262,7 @@ async fn a_peer_that_never_reads_is_let_go_and_costs_little() {
 }
 
 #[tokio::test]
+#[ignore = "system: takes long"]
 async fn a_banned_peer_that_never_reads_cannot_keep_its_connection() {
     let target = Target::start(&[
         "network.link.stalled_timeout=300",

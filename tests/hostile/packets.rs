@@ -12,9 +12,9 @@ use kith::mesh::NodeId;
 use kith::wire::bounded::List;
 use kith::wire::{Frame, OnionPacket, encode};
 
-use crate::client::{Hostile, Key};
 use crate::common::{Node, text, wait_or_say, wait_until};
-use crate::target::Target;
+use crate::hostile::client::{Hostile, Key};
+use crate::hostile::target::Target;
 
 /// Number of hostile packets: 60,000, or the value of `KITH_HOSTILE_PACKETS`. A million takes minutes.
 fn packets_in_all() -> u64 {
@@ -147,6 +147,7 @@ fn alone<T>(life: impl Future<Output = T>) -> T {
 }
 
 #[test]
+#[ignore = "system: takes long"]
 fn hostile_packets_are_dropped_and_honest_letters_arrive() {
     flooded(&[], packets_in_all());
 }

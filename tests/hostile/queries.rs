@@ -15,9 +15,9 @@ use kith::wire::bounded::{Blob, List, Text};
 use kith::wire::{Frame, Hello};
 use serde_json::json;
 
-use crate::client::{Hostile, Key, Liar, VER, card};
 use crate::common::{Node, node, wait_until};
-use crate::linked::links;
+use crate::hostile::client::{Hostile, Key, Liar, VER, card};
+use crate::hostile::linked::links;
 
 fn tagged_card(identity: &Identity, words: &str) -> Record {
     let ver = kith::mesh::Ver { seq: 2, ..VER };

@@ -4,9 +4,9 @@ use std::io::Write;
 use std::net::TcpStream;
 use std::thread;
 
-use crate::client::Hostile;
 use crate::common::{node, wait_until};
-use crate::target::Target;
+use crate::hostile::client::Hostile;
+use crate::hostile::target::Target;
 
 fn connections(target: &Target, count: usize) -> Vec<TcpStream> {
     (0..count).map(|_| TcpStream::connect(target.node.addr).expect("it listens")).collect()

@@ -10,9 +10,9 @@ use std::time::{Duration, UNIX_EPOCH};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use crate::clock::Clock;
+use crate::common::clock::Clock;
 use crate::common::namespace::Machine;
-use crate::common::{Done, LONG, text, wait_until};
+use crate::common::{Done, control, isolated, text, wait_until};
 
 /// The synced folder, in the home directory.
 pub const FOLDER: &str = "shared";
@@ -47,11 +47,10 @@ impl Device {
     }
 
     fn command(&self, args: &[&str]) -> Command {
-        let mut command = self.machine.command(self.program.to_str().expect("UTF-8"));
-        command.args(args).current_dir(self.home()).stdin(Stdio::null()).env_clear();
-        command.envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
+        let mut command = isolated(&self.program, &self.machine.within(), &self.home());
+        command.args(args);
         command.envs(std::env::var_os("KITH_HOUSEHOLD_LOG").map(|levels| ("RUST_LOG", levels)));
-        command.env("HOME", self.home()).env("XDG_RUNTIME_DIR", self.dir.join("run"));
+        command.env("XDG_RUNTIME_DIR", self.dir.join("run"));
         command.envs(self.clock.clone());
         command
     }
@@ -69,14 +68,9 @@ impl Device {
     }
 
     fn try_get(&self, route: &str) -> Result<Value, ureq::Error> {
-        let read = |name| fs::read_to_string(self.home().join(STATE).join(name));
-        let url = format!("http://{}/api/v1/{route}", read("control.addr")?.trim());
-        let token = format!("Bearer {}", read("control.token")?.trim());
         let ask = || {
             self.machine.enter();
-            let request = ureq::get(url).header("authorization", token);
-            let request = request.config().proxy(None).timeout_global(Some(LONG)).build();
-            request.call()?.body_mut().read_json()
+            control::get(&self.home().join(STATE), &format!("/api/v1/{route}"))?.read_json()
         };
         thread::scope(|scope| scope.spawn(ask).join().expect("no panic"))
     }

@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::clock::{Clock, MINUTE};
 use crate::common::LONG;
-use crate::device::Device;
-use crate::judge::{self, Complaints};
-use crate::model::{Model, Who};
-use crate::network::{Network, Site};
+use crate::common::clock::{Clock, MINUTE};
+use crate::household::device::Device;
+use crate::household::judge::{self, Complaints};
+use crate::household::model::{Model, Who};
+use crate::household::network::{Network, Site};
 
 /// How long devices may take to connect, on their clock. The delay between two attempts grows to five minutes.
 const CONNECT_WITHIN: Duration = Duration::from_secs(10 * 60);

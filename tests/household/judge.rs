@@ -6,11 +6,11 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::common::text;
-use crate::device::FOLDER;
-use crate::house::House;
-use crate::model::{Fact, Who};
-use crate::network::Site;
-use crate::replica;
+use crate::household::device::FOLDER;
+use crate::household::house::House;
+use crate::household::model::{Fact, Who};
+use crate::household::network::Site;
+use crate::household::replica;
 
 pub type Complaints = Vec<String>;
 type Check = fn(&House, Who) -> Complaints;

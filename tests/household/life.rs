@@ -3,14 +3,14 @@
 use kith::mesh::seeded_rng::SeededRng;
 use serde_json::Value;
 
-use crate::clock::{DAY, HOUR, MINUTE};
+use crate::common::clock::{DAY, HOUR, MINUTE};
 use crate::common::text;
-use crate::device::FOLDER;
-use crate::house::{Ending, House};
-use crate::judge::{self, rows};
-use crate::model::{Change, Fact, NAS, Who};
-use crate::network::Site;
-use crate::replica::{self, PRIVATE};
+use crate::household::device::FOLDER;
+use crate::household::house::{Ending, House};
+use crate::household::judge::{self, rows};
+use crate::household::model::{Change, Fact, NAS, Who};
+use crate::household::network::Site;
+use crate::household::replica::{self, PRIVATE};
 
 /// The device that creates the network. It is never lost, but it is off and away as often as the others.
 const ADMIN: Who = 0;

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
-use crate::network::Site;
+use crate::household::network::Site;
 
 /// A little less than the default lifetime of a message.
 const LIFETIME: Duration = Duration::from_secs(30 * 24 * 3600 - 3600);

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::house::House;
-use crate::judge::Complaints;
-use crate::model::{Model, NAS, Who};
+use crate::household::house::House;
+use crate::household::judge::Complaints;
+use crate::household::model::{Model, NAS, Who};
 
 /// The folder, in the home directory. On the NAS, this is the replica's directory.
 pub const PRIVATE: &str = "private";

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{Seek, SeekFrom, Write};
 
 use crate::common::wait_or_say;
-use crate::files::{MIB, begin, cluster, end, file, percent, share, str, wait_transfer};
+use crate::pieces::files::{MIB, begin, cluster, end, file, percent, share, str, wait_transfer};
 
 #[test]
 fn a_changed_file_is_said_to_be_and_never_served_under_its_old_hash() {

@@ -4,7 +4,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use crate::common::{Setup, node, wait_until};
-use crate::files::{
+use crate::pieces::files::{
     MIB, begin, cluster, end, file, number, percent, share, transfer, wait_transfer,
 };
 

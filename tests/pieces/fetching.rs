@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use crate::common::{Node, node};
-use crate::files::{
+use crate::pieces::files::{
     MIB, assert_same, begin, cluster, end, file, number, share, str, transfer, wait_transfer,
 };
 
@@ -49,9 +49,9 @@ fn a_directory_arrives_with_everything_in_it() {
     fs::create_dir(dir.join("empty")).expect("made");
     for i in 0..300 {
         let name = dir.join(format!("deep/{i:03} ünï.txt"));
-        fs::write(name, crate::files::noise(i, i as usize * 37)).expect("written");
+        fs::write(name, crate::pieces::files::noise(i, i as usize * 37)).expect("written");
     }
-    fs::write(dir.join("deep/er/large"), crate::files::noise(9, 3 * MIB)).expect("written");
+    fs::write(dir.join("deep/er/large"), crate::pieces::files::noise(9, 3 * MIB)).expect("written");
     fs::write(dir.join("run.sh"), "#!/bin/sh\n").expect("written");
     fs::set_permissions(dir.join("run.sh"), fs::Permissions::from_mode(0o700)).expect("set");
     let ticket = share(&nodes[0], &dir);
@@ -197,7 +197,8 @@ fn a_get_that_runs_is_found_again_and_one_to_another_place_does_not_need_it() {
     let ticket = share(&nodes[0], &path);
     let (out, other) = (nodes[1].home.path().join("film"), nodes[1].home.path().join("other"));
     let first = begin(&nodes[1], &ticket, &out);
-    let row = wait_transfer(&nodes[1], "a little of it", |t| crate::files::percent(t) >= 10);
+    let row =
+        wait_transfer(&nodes[1], "a little of it", |t| crate::pieces::files::percent(t) >= 10);
     let done = nodes[1].ask(&["get", &ticket, "--out", str(&out), "--force"]);
     assert!(done.stderr.contains("--force"), "{done:?}");
     // In this directory the file has the path `out`, so the verb waits for the running download.

@@ -6,7 +6,9 @@ use std::process::Command;
 use std::sync::Arc;
 
 use crate::common::{node, skipped, wait_or_say};
-use crate::files::{MIB, begin, cluster, end, file, percent, share, transfer, wait_transfer};
+use crate::pieces::files::{
+    MIB, begin, cluster, end, file, percent, share, transfer, wait_transfer,
+};
 
 /// A small file system. `mount` prints a reason and returns `None` if this process may not mount one.
 struct Small(PathBuf);
@@ -33,6 +35,7 @@ impl Drop for Small {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_disk_that_fills_up_half_way_is_said_and_waited_for() {
     let nodes =
         cluster(&["alice", "bob"], |_, setup| setup.set("pieces.upload_bytes_per_second=8388608"));
@@ -65,6 +68,7 @@ fn a_disk_that_fills_up_half_way_is_said_and_waited_for() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_full_state_directory_is_one_problem() {
     let home = Arc::new(tempfile::TempDir::new().expect("a directory"));
     let Some(small) = Small::mount(home.path().join("state"), 16) else { return };
@@ -85,13 +89,15 @@ fn a_full_state_directory_is_one_problem() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn what_does_not_fit_is_said_before_anything_is_fetched() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup);
     let Some(small) = Small::mount(nodes[1].home.path().join("small"), 8) else { return };
     let (path, _) = file(&nodes[0], "film", 16 * MIB);
     let ticket = share(&nodes[0], &path);
     let out = small.0.join("film");
-    let done = nodes[1].ask(&["get", &ticket, "--out", crate::files::str(&out), "--timeout", "2"]);
+    let done =
+        nodes[1].ask(&["get", &ticket, "--out", crate::pieces::files::str(&out), "--timeout", "2"]);
     assert_ne!(done.code, Some(0), "{done:?}");
     let row = wait_transfer(&nodes[1], "there is no room", |t| t["phase"] == "full");
     assert_eq!(row["bytes_done"].as_u64(), Some(0), "{row:#}");
@@ -99,6 +105,7 @@ fn what_does_not_fit_is_said_before_anything_is_fetched() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_download_that_finds_no_room_after_a_restart_goes_on_by_itself_once_there_is_some() {
     let slow = |setup: crate::common::Setup| setup.set("pieces.upload_bytes_per_second=16777216");
     let mut nodes = cluster(&["alice", "bob"], |_, setup| slow(setup));
@@ -117,6 +124,6 @@ fn a_download_that_finds_no_room_after_a_restart_goes_on_by_itself_once_there_is
     assert!(row["problem"].as_str().is_some_and(|p| p.contains("not enough space")), "{row:#}");
     fs::remove_file(&hog).expect("removed");
     let row = wait_transfer(&bob, "the rest", |t| t["phase"] == "done");
-    assert!(crate::files::number(&row, "bytes_received") < bytes.len() as u64, "{row:#}");
+    assert!(crate::pieces::files::number(&row, "bytes_received") < bytes.len() as u64, "{row:#}");
     assert_eq!(fs::read(&out).expect("in place"), bytes);
 }

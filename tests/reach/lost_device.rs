@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use crate::common::internet::{Host, Internet, Place};
 use crate::common::{Done, Node, Setup, program, text, wait_or_say, wait_until};
-use crate::{folder, ssh};
+use crate::reach::{folder, ssh};
 
 const SECRET: &str = "the old secret";
 const FORWARDED: u16 = 2222;
@@ -179,11 +179,13 @@ fn lose_a_machine(is_first_admin: bool) {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn one_command_removes_a_lost_member_everywhere() {
     lose_a_machine(false);
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn the_recovery_code_removes_the_first_admin_everywhere() {
     lose_a_machine(true);
 }

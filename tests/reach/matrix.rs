@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::common::internet::{Host, Internet, Place};
 use crate::common::{Done, Node, wait_or_say};
-use crate::{folder, ssh};
+use crate::reach::{folder, ssh};
 
 const PLACES: [Place; 5] =
     [Place::Open, Place::Home, Place::RandomPorts, Place::DoubleNat, Place::OnlyIpv6];
@@ -217,6 +217,7 @@ fn table(done: &[Exchange]) -> String {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn members_at_any_two_places_exchange_data_and_keep_ssh_and_a_folder_through_an_outage() {
     let Some(mut internet) = Internet::new().filter(|_| ssh::installed()) else { return };
     let open = internet.host(Place::Open);

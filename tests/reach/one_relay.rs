@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use crate::common::internet::{Host, Internet, Place};
 use crate::common::{Node, wait_or_say};
-use crate::{folder, ssh};
+use crate::reach::{folder, ssh};
 
 const MEMBERS: usize = 10;
 /// How often each member's first file repeats its name: about 300 kB.
@@ -23,6 +23,7 @@ fn relayed(node: &Node) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn ten_members_share_a_folder_through_one_relay_without_locking_out_ssh() -> Result<(), String> {
     let Some(mut internet) = Internet::new().filter(|_| ssh::installed()) else { return Ok(()) };
     let open = internet.host(Place::Open);
@@ -88,6 +89,7 @@ fn ten_members_share_a_folder_through_one_relay_without_locking_out_ssh() -> Res
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn a_query_crosses_two_nats_with_and_without_a_relayed_connection() {
     let Some(mut internet) = Internet::new() else { return };
     let open = internet.host(Place::Open);

@@ -1,7 +1,7 @@
 // Formats text and numbers. All text of peers must go through `visible`.
 
 // Characters that are invisible or change the order of others. The same list as in the daemon
-// (src/core/text.rs).
+// (src/core/base/text.rs).
 const DECEIVES =
   /[\p{Cc}\u00ad\u034f\u061c\u115f\u1160\u17b4\u17b5\u180b-\u180f\u200b-\u200f\u2028-\u202e\u2060-\u206f\u3164\ufe00-\ufe0f\ufeff\uffa0\ufff0-\ufffb\ufffe\uffff\u{e0000}-\u{e0fff}\p{Cs}]/gu;
 /** Those of them that written text needs: line breaks, tabs, joiners and emoji variants. Also the daemon's

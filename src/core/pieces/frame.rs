@@ -1,4 +1,4 @@
-//! The frames about files. The content of files travels separately, in blocks ([`crate::wire::BlockHeader`]).
+//! The frames about files. The content of files travels separately, in blocks (`wire::BlockHeader`).
 //!
 //! ```text
 //! A: have(file, nothing, wants)      B: have(file, all)           what each holds

@@ -184,6 +184,7 @@ fn a_listener_that_fails_listens_again() {
 
 /// Discovery would reach the machines around this one, so the test runs in a network namespace of its own.
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn a_discovery_that_fails_looks_again_and_one_that_is_of_no_use_never_begins() {
     const INSIDE: &str = "KITH_TEST_ALONE";
     if std::env::var_os(INSIDE).is_none() {
@@ -197,7 +198,7 @@ fn a_discovery_that_fails_looks_again_and_one_that_is_of_no_use_never_begins() {
         }
         let this = std::thread::current().name().expect("tests have names").to_owned();
         let again = apart(&std::env::current_exe().expect("this test"))
-            .args(["--exact", &this, "--nocapture"])
+            .args(["--exact", &this, "--nocapture", "--ignored"])
             .output()
             .expect("it starts");
         let said = String::from_utf8_lossy(&again.stdout);

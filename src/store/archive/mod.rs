@@ -294,6 +294,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "system: needs unzip"]
     fn what_is_unzipped_is_what_was_there() {
         let dir = tempfile::tempdir().unwrap();
         let root = dir.path().join("Größe");
@@ -400,6 +401,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "system: needs unzip"]
     fn more_files_than_the_old_format_counts_are_listed() {
         let dir = tempfile::tempdir().unwrap();
         let member = |n: u32| {

@@ -13,12 +13,12 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 use super::{own_network, repository};
+use crate::cluster::steering::pair;
 use crate::common::namespace::Machine;
 use crate::common::{
     Node, Setup, agreed, node, program, program_called, terminal, typed, wait_for_full_mesh,
     wait_or_say, wait_until,
 };
-use crate::steering::pair;
 
 const PROFILES: [&str; 5] = ["alice", "bob", "carol", "dave", "erin"];
 
@@ -81,6 +81,7 @@ fn twelve_nodes_join_one_by_one_although_every_limit_is_four() {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn the_peers_file_of_a_lone_node_is_a_target_file() {
     if !Machine::allowed() {
         return;
@@ -97,6 +98,7 @@ fn the_peers_file_of_a_lone_node_is_a_target_file() {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn the_profiles_run_on_their_ports_and_each_draws_the_whole_graph() {
     let Some(_network) = own_network() else { return };
     let home = checkout();
@@ -117,6 +119,7 @@ fn the_profiles_run_on_their_ports_and_each_draws_the_whole_graph() {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn a_profile_overrides_the_defaults_and_the_command_line_overrides_both() {
     let Some(_network) = own_network() else { return };
     let home = checkout();
@@ -128,6 +131,7 @@ fn a_profile_overrides_the_defaults_and_the_command_line_overrides_both() {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn the_start_script_stops_a_node_by_its_key_and_all_by_q() {
     let Some(_network) = own_network() else { return };
     let home = TempDir::new().unwrap();

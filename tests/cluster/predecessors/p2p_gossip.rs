@@ -4,9 +4,9 @@ use std::fs;
 use std::process::Command;
 
 use super::own_network;
+use crate::cluster::failing::three;
+use crate::cluster::trusting::problems;
 use crate::common::{Node, node, run, typed, wait_for_full_mesh, wait_or_say, wait_until};
-use crate::failing::three;
-use crate::trusting::problems;
 
 fn pings(from: &Node, at: &Node) -> usize {
     let sender = format!("({})", from.short());
@@ -17,6 +17,7 @@ fn pings(from: &Node, at: &Node) -> usize {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn its_two_commands_print_pings_without_a_configuration_or_a_log() {
     let Some(_network) = own_network() else { return };
     let first = typed("--period 5 --port 8080").start();
@@ -172,6 +173,7 @@ fn a_node_restarts_as_itself_and_finds_its_peers_without_seeds() {
 }
 
 #[test]
+#[ignore = "system: needs openssl"]
 fn key_and_certificate_files_fix_the_identity() {
     assert_fixed_identity("ed25519");
     assert_fixed_identity("rsa");

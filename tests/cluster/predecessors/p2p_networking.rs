@@ -7,10 +7,11 @@ use std::net::TcpStream;
 use serde_json::json;
 
 use super::own_network;
+use crate::cluster::failing::three;
 use crate::common::{node, noise, typed, wait_for_full_mesh, wait_until};
-use crate::failing::three;
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn the_bare_program_joins_a_bootstrap_node_from_another_port() {
     for line in ["-S", ""] {
         let Some(_network) = own_network() else { return };
@@ -23,6 +24,7 @@ fn the_bare_program_joins_a_bootstrap_node_from_another_port() {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn the_bare_program_stays_out_of_other_networks() {
     for (setup, has_list) in [
         (typed("-S -s network.secret=hush"), false),

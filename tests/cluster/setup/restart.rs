@@ -3,14 +3,12 @@
 use std::fs;
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::process::CommandExt;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
+
+use rustix::process::{Pid, Signal, kill_process_group};
 
 use super::{Home, free_port};
 use crate::common::{Done, wait_until};
-
-fn signal(name: &str, target: &str) {
-    assert!(Command::new("kill").args([name, "--", target]).status().unwrap().success());
-}
 
 #[test]
 fn restart_replaces_the_daemon_and_starts_a_stopped_one() {
@@ -75,7 +73,7 @@ fn a_restart_completes_after_its_command_is_killed() {
         wait_until("the daemon stops", || {
             TcpStream::connect(control.trim()).is_err() || nas.pid() != pid
         });
-        signal("-KILL", &format!("-{}", child.id()));
+        kill_process_group(Pid::from_child(&child), Signal::KILL).unwrap();
         child.wait().unwrap();
         wait_until("a new daemon answers", || {
             nas.run(&["status"]).code == Some(0) && nas.pid() != pid

@@ -35,11 +35,13 @@ impl Drop for ControlGroup {
 }
 
 #[test]
+#[ignore = "system: needs root and systemd"]
 fn the_user_service_survives_a_reboot_an_upgrade_and_a_failed_start() {
     run("service.sh");
 }
 
 #[test]
+#[ignore = "system: needs root and systemd"]
 fn the_server_guides_work_with_the_debian_package() {
     run("server.sh");
 }

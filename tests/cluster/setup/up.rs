@@ -3,7 +3,7 @@
 use std::fs;
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use super::{Home, free_port};
 use crate::common::namespace::Machine;
@@ -65,6 +65,7 @@ fn up_with_an_invitation_returns_once_connected_and_can_be_repeated() {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn a_port_that_is_in_use_at_setup_is_replaced_for_good() {
     if !Machine::allowed() {
         return;
@@ -188,7 +189,7 @@ fn advice_and_doctor_refer_to_the_stopped_node() {
     let laptop = Home::first("laptop");
     let id = laptop.json("status")["id"].clone();
     let log = laptop.path(".local/share/kith/home/kith.log");
-    assert!(Command::new("kill").args(["-KILL", &laptop.pid()]).status().unwrap().success());
+    crate::common::signal(laptop.pid(), "KILL");
     wait_until("the daemon is gone", || laptop.run(&["status"]).code == Some(3));
     assert!(laptop.run(&["status"]).stderr.contains("try: start it with: node up\n"));
     let doctor = laptop.run(&["doctor"]).stdout;

@@ -10,8 +10,8 @@ use kith::folders::CONFLICT_COPIES_MAX;
 
 use super::people::{Id, People, Stage, claimed_id, conflict_copies, content, places};
 use super::{LAP, Life, set_rules, windows};
-use crate::contents;
-use crate::machine::{Machine, disk_use, walk};
+use crate::folders::contents;
+use crate::folders::machine::{Machine, disk_use, walk};
 
 /// How long the folders may take to become equal after the last change.
 pub const REST: Duration = Duration::from_secs(150);

@@ -12,7 +12,7 @@ use kith::mesh::seeded_rng::SeededRng;
 use rustix::fs::{CWD, OFlags, RenameFlags, renameat_with};
 
 use super::VOLUME;
-use crate::machine::{Machine, walk};
+use crate::folders::machine::{Machine, walk};
 
 /// Only a few names, so that files and directories often meet at the same path.
 const NAMES: [&str; 7] = ["a", "b", "c", "notes.txt", "photo 1.jpg", "größe", ".hidden"];

@@ -11,7 +11,7 @@ use kith::folders::is_conflict;
 use kith::folders::sqlite::database_of;
 
 use super::{LAP, Life, NAS, judge, live};
-use crate::machine::{Machine, list, noise, sync, walk};
+use crate::folders::machine::{Machine, list, noise, sync, walk};
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/folder_programs.py");
 const WRITERS: [&str; 6] = ["wal", "rollback", "shared", "git", "npm", "recorder"];
@@ -165,13 +165,15 @@ impl Life {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn real_programs_lose_nothing_and_raise_no_alert_but_ransomware_does() {
     live(None, None, Life::work);
 }
 
 #[test]
-#[ignore = "KITH_LIFE_OLD must name the program of an older release"]
+#[ignore = "system: needs python3 and git"]
 fn real_programs_lose_nothing_while_the_devices_are_upgraded() {
-    let old = fs::canonicalize(std::env::var("KITH_LIFE_OLD").expect("KITH_LIFE_OLD"));
+    let old = std::env::var("KITH_LIFE_OLD").unwrap_or(env!("CARGO_BIN_EXE_kith").into());
+    let old = fs::canonicalize(old);
     live(None, old.expect("it exists").to_str(), Life::upgrade);
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 use super::judge::{REST, REVERT_AWAITED};
 use super::people::{People, id_at};
 use super::{LAP, Life, set_rules};
-use crate::machine::{Machine, list, sync, walk};
+use crate::folders::machine::{Machine, list, sync, walk};
 
 /// An executable whose date is more precise than Windows can store. Nobody touches it.
 pub struct Script {
@@ -39,8 +39,8 @@ impl Script {
     }
 }
 
-/// A line of [`crate::contents`] as far as Windows can store it: without the executable bit, and with the date in steps
-/// of 100 ns.
+/// A line of [`crate::folders::contents`] as far as Windows can store it: without the executable
+/// bit, and with the date in steps of 100 ns.
 pub fn storable(line: &str) -> String {
     let file = || {
         let (rest, date) = line.rsplit_once(' ')?;

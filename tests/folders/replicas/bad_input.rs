@@ -1,9 +1,5 @@
 //! Invalid messages to a replica, on a recovery connection and on a stream of a link.
 
-#[allow(dead_code)] // Only its handshake is used here.
-#[path = "../../hostile/client.rs"]
-mod client;
-
 use std::fs;
 
 use kith::folders::replica::code::RecoveryCode;
@@ -23,10 +19,10 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use self::client::Hostile;
 use super::{CODE, address, recover, replicated};
 use crate::common::{LONG, wait_until};
-use crate::machine::{Machine, mentions, noise};
+use crate::folders::machine::{Machine, mentions, noise};
+use crate::hostile::client::Hostile;
 
 const CASES: usize = 7;
 

@@ -12,9 +12,9 @@ use super::{
     try_recover, until_notice, visit, with_code,
 };
 use crate::common::{Done, terminal, wait_until};
-use crate::contents;
-use crate::machine::{disk_use, files_in, list, names, noise};
-use crate::sharing::assert_refused;
+use crate::folders::contents;
+use crate::folders::machine::{disk_use, files_in, list, names, noise};
+use crate::folders::sharing::assert_refused;
 
 #[test]
 fn only_the_right_code_recovers_any_state_by_name_address_or_directory() {

@@ -14,8 +14,8 @@ use super::{
     try_recover, visit,
 };
 use crate::common::wait_until;
-use crate::machine::{Machine, converge, list, noise, stopped, walk};
-use crate::sharing::assert_refused;
+use crate::folders::machine::{Machine, converge, list, noise, stopped, walk};
+use crate::folders::sharing::assert_refused;
 
 /// The secrets that occur, raw or in hex, in a machine's files, its log or its API.
 fn known_to(machine: &Machine, secrets: &[Vec<u8>]) -> Vec<String> {

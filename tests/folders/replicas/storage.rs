@@ -14,9 +14,9 @@ use super::{
     take_recovered, try_recover, until_notice, visit,
 };
 use crate::common::{LONG, wait_until};
-use crate::machine::{Machine, disk_use, mentions, names, noise, running, walk};
-use crate::mounts::Disk;
-use crate::sharing::assert_refused;
+use crate::folders::machine::{Machine, disk_use, mentions, names, noise, running, walk};
+use crate::folders::mounts::Disk;
+use crate::folders::sharing::assert_refused;
 
 #[test]
 fn a_full_replica_takes_what_fits_and_the_rest_once_its_quota_is_raised() {
@@ -111,6 +111,7 @@ fn damaged_truncated_and_rolled_back_storage_is_reported_and_repaired() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn an_unmounted_replica_writes_nothing_and_goes_on_when_its_disk_is_back() {
     let [desk, vps] = running(["desk", "vps"]);
     let Some(disk) = Disk::bound(&vps.at(STORE), &vps.at("device")) else { return };

@@ -7,8 +7,8 @@ use std::os::unix::fs::FileExt;
 use super::{KIB, directory, recover, replicate, replicated, until_notice, visit};
 use crate::common::internet::{Internet, Place};
 use crate::common::wait_until;
-use crate::efficiency::traffic;
-use crate::machine::{Machine, list, mentions, noise, stopped, texts};
+use crate::folders::efficiency::traffic;
+use crate::folders::machine::{Machine, list, mentions, noise, stopped, texts};
 
 #[test]
 fn members_that_are_never_on_together_converge_and_keep_both_sides_of_a_conflict() {
@@ -133,6 +133,7 @@ fn an_upload_and_a_download_go_on_after_a_pause() {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn a_replica_behind_nat_is_written_and_read_through_a_relay() {
     let Some(mut internet) = Internet::new() else { return };
     let hosts = [Place::Open, Place::RandomPorts, Place::RandomPorts].map(|at| internet.host(at));

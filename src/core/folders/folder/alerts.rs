@@ -217,8 +217,8 @@ impl Alerts {
         })
     }
 
-    /// Ends the selected alerts on this node. Returns their number, and the dismissals that would end
-    /// them on all members.
+    /// Ends the selected alerts on this node. Returns their number, and the dismissals that would
+    /// end them on all members.
     pub fn end(
         &mut self,
         selects: impl Fn(&MassChange) -> bool,
@@ -240,7 +240,8 @@ impl Alerts {
         (count, dismissals)
     }
 
-    /// Ends the selected alerts on this node, and drops the members' bursts that would raise them again.
+    /// Ends the selected alerts on this node, and drops the members' bursts that would raise them
+    /// again.
     pub fn discard(&mut self, selects: impl Fn(&MassChange) -> bool) {
         self.remote.retain(|_, burst| !selects(burst.change()));
         self.changes.iter_mut().for_each(|change| change.dismissed |= selects(change));

@@ -4,10 +4,11 @@
 //! - `access` applies the member list, and `writers` tracks who has which key.
 //! - `members` exchanges entries with linked members, and `contacts` decides when the others need a link.
 //! - `puller` brings their changes to this disk, with `fetcher` for the content and `conflicts` for what loses.
-//! - `removals` reports what removed nodes have changed, and `upkeep` removes what is not needed any more.
+//! - `removals` reports what removed nodes have changed, and `upkeep` removes what is not needed
+//!   any more.
 //!
-//! Four parts are types of their own. They read the folder through a [`FolderView`], and say what it
-//! must do; `commands`, `replicating` and `scanning` do that.
+//! Four parts are types of their own. They read the folder through a [`FolderView`], and say what
+//! it must do; `commands`, `replicating` and `scanning` do that.
 //!
 //! - [`Alerts`] reports mass changes.
 //! - [`Damages`] finds damaged files.
@@ -206,7 +207,8 @@ pub(super) struct Folder {
     /// Whether entries were dropped because there were too many wants.
     overrun: bool,
     pub members: BTreeMap<NodeId, Member>,
-    /// All other nodes that have the `Write` key, linked or not. [`FolderView::may_write`] also checks their role.
+    /// All other nodes that have the `Write` key, linked or not. [`FolderView::may_write`] also
+    /// checks their role.
     writers: BTreeSet<NodeId>,
     /// Nodes whose last greeting showed that they have only the `Read` key.
     readers: BTreeSet<NodeId>,

@@ -1,4 +1,4 @@
-//! Tests of the cores one by one. The simulator (`tests/sim`) tests them together.
+//! Tests of the cores one by one. The simulator of kith-core tests them together.
 
 mod absent;
 mod announcer;

@@ -109,6 +109,7 @@ fn a_network_that_is_there_already_is_as_one_that_has_grown() {
 }
 
 #[test]
+#[ignore = "system: takes long"]
 fn nodes_that_start_together_do_not_all_ping_together() {
     // On average a node hears a ping every 30 seconds, and a service every two minutes.
     for (quiet, expected) in [(false, 70..150), (true, 18..37)] {
@@ -270,6 +271,7 @@ fn after_churn_every_graph_is_the_truth_within_two_seconds() {
 /// One victim, 30 honest nodes in networks of their own, and 60 attackers in two networks. All attackers dial the
 /// victim.
 #[test]
+#[ignore = "system: takes long"]
 fn whom_attackers_of_two_networks_surround_has_honest_links_of_its_own() {
     const HONEST: usize = 30;
     const ATTACKERS: usize = 60;

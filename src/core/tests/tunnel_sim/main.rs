@@ -1,7 +1,8 @@
 //! Simulates forwarded connections between two nodes in virtual time. The forwarders, tunnels, multiplexers and wire
 //! format are the real ones. Links break and replace each other, and each node learns of that at its own moment.
 //!
-//! `KITH_SIM_SEED` replays one seed, and `KITH_SIM_SEEDS` sets their number.
+//! `KITH_SIM_SEED` replays one seed, and `KITH_SIM_SEEDS` sets their number (default 10, or 200
+//! with `KITH_SIM_LONG`).
 
 mod end;
 mod link;
@@ -14,9 +15,10 @@ use self::world::{Faults, World};
 
 fn seeds() -> Vec<u64> {
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
+    let default = if std::env::var_os("KITH_SIM_LONG").is_some() { 200 } else { 10 };
     match number("KITH_SIM_SEED") {
         Some(seed) => vec![seed],
-        None => (1..=number("KITH_SIM_SEEDS").unwrap_or(200)).collect(),
+        None => (1..=number("KITH_SIM_SEEDS").unwrap_or(default)).collect(),
     }
 }
 

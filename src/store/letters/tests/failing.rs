@@ -11,6 +11,7 @@ use crate::store::tests::{SmallDisk, ThinDisk};
 use ChangeOutcome::{Done, Duplicate};
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_full_disk_is_said_and_nothing_is_lost_by_it() {
     let Some(disk) = SmallDisk::mount("8m") else { return };
     let store = opened(disk.0.path(), LIMITS);
@@ -50,6 +51,7 @@ fn a_full_disk_is_said_and_nothing_is_lost_by_it() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn letters_said_to_be_safe_are_there_after_a_sync_that_failed_and_a_restart() {
     let Some(disk) = ThinDisk::mount() else { return };
     let store = opened(&disk.dir, LIMITS);
@@ -80,6 +82,7 @@ fn letters_said_to_be_safe_are_there_after_a_sync_that_failed_and_a_restart() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn a_full_disk_delays_the_erasing_and_loses_nothing() {
     let Some(disk) = SmallDisk::mount("16m") else { return };
     let (dir, text) = (disk.0.path(), b"a text that is nowhere else");
@@ -167,6 +170,7 @@ fn a_damaged_file_is_set_aside_and_said_to_be() {
 }
 
 #[test]
+#[ignore = "system: needs root, to mount a disk"]
 fn letters_on_a_disk_that_takes_no_writes_can_be_read_and_are_kept_again_later() {
     let Some(disk) = SmallDisk::mount("8m") else { return };
     let store = opened(disk.0.path(), LIMITS);
@@ -248,7 +252,7 @@ const CHILD: &str = "KITH_TEST_LETTERS_DIR";
 /// The process that the test below kills. It commits batches of letters, and prints the number of each batch after the
 /// commit.
 #[test]
-#[ignore = "is started, and killed, by the test below"]
+#[ignore = "system: is started, and killed, by the test below"]
 fn a_daemon_that_will_be_killed() {
     let Some(dir) = std::env::var_os(CHILD) else { return };
     let store = opened(Path::new(&dir), LIMITS);

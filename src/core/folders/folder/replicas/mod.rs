@@ -4,7 +4,8 @@
 //! - `writing` uploads as `spacing` allows and appends, and `granting` decides who gets which key.
 //! - `verifying` checks and repairs, `commands` serves the user, and `report` describes it all.
 //!
-//! The puller knows a replica as a [`Holder::Replica`], so none of its frames can reach the replica.
+//! The puller knows a replica as a [`Holder::Replica`], so none of its frames can reach the
+//! replica.
 
 mod commands;
 mod granting;
@@ -167,7 +168,8 @@ impl Replicas {
         }
     }
 
-    /// Asks a replica for its versions. Returns the number of the query; none if it cannot be asked now.
+    /// Asks a replica for its versions. Returns the number of the query; none if it cannot be asked
+    /// now.
     pub(super) fn ask_history(
         &mut self,
         id: &NodeId,
@@ -384,8 +386,8 @@ impl Replica {
         std::mem::take(&mut self.errands)
     }
 
-    /// Follows the graph and the member list. Returns whether its log must be read again, because it
-    /// has records of a device that has gained or lost trust.
+    /// Follows the graph and the member list. Returns whether its log must be read again, because
+    /// it has records of a device that has gained or lost trust.
     pub fn follow_network(&mut self, folder: &FolderView, turn: &mut Turn) -> bool {
         let is_reachable = Sighting::of(turn.graph, &self.id).is_some();
         if !std::mem::replace(&mut self.is_reachable, is_reachable) && is_reachable {

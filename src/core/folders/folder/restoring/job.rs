@@ -1,4 +1,5 @@
-//! One command that lists or restores versions: gathers the histories of this node and its members, then fetches what the plan says.
+//! One command that lists or restores versions: gathers the histories of this node and its members,
+//! then fetches what the plan says.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

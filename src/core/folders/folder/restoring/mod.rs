@@ -49,7 +49,8 @@ pub(super) struct Work {
 pub(super) struct Ended {
     pub number: u64,
     pub answer: Result<Answer, Refusal>,
-    /// If the whole folder is completely as it was at a time: that time, and when the restore began.
+    /// If the whole folder is completely as it was at a time: that time, and when the restore
+    /// began.
     pub undone_ms: Option<(u64, u64)>,
 }
 

@@ -123,6 +123,7 @@ impl Sweep {
 }
 
 #[test]
+#[ignore = "system: takes long"]
 fn no_bad_sector_and_no_flipped_bit_costs_anything_and_the_replica_repairs_each_alone() {
     Sweep::new().check_each_sector();
 }
@@ -147,11 +148,13 @@ fn a_directory_of_the_last_release_gains_the_same_parity_without_a_change_of_its
 }
 
 #[test]
+#[ignore = "system: takes long"]
 fn a_removed_or_truncated_file_is_no_success_and_can_be_put_back() {
     check_each_length(Sweep::new());
 }
 
 #[test]
+#[ignore = "system: takes long"]
 fn it_can_also_be_put_back_while_history_expires() {
     check_each_length(Sweep::expiring());
 }

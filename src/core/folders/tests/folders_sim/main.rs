@@ -3,8 +3,8 @@
 //!
 //! `world` drives the cores, `store` models the disk, `people` and `accidents` act, and `laws` judges by the `ledger`.
 //!
-//! `KITH_SIM_SEEDS` sets the number of seeds (default 100, fewer with replicas), `KITH_SIM_SEED` replays one, `KITH_SIM_TRACE=1` prints
-//! every event.
+//! `KITH_SIM_SEEDS` sets the number of seeds (default 5, or 100 with `KITH_SIM_LONG`; fewer with
+//! replicas), `KITH_SIM_SEED` replays one, `KITH_SIM_TRACE=1` prints every event.
 
 mod accidents;
 mod laws;
@@ -23,6 +23,8 @@ use world::Setup;
 
 fn seeds(default: u64) -> Vec<u64> {
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
+    let default =
+        if std::env::var_os("KITH_SIM_LONG").is_some() { default } else { default.div_ceil(20) };
     match number("KITH_SIM_SEED") {
         Some(seed) => vec![seed],
         None => (1..=number("KITH_SIM_SEEDS").unwrap_or(default).max(1)).collect(),
@@ -46,7 +48,7 @@ fn for_seeds(default: u64, test: impl Fn(u64) + Send + Copy + 'static) {
     assert!(
         failed.is_empty(),
         "seeds {failed:?} failed; replay one with\n\
-         KITH_SIM_SEED={} cargo test -p kith-folders --test folders_sim {}",
+         KITH_SIM_SEED={} cargo test --test folders_sim {}",
         failed[0],
         std::thread::current().name().unwrap_or_default()
     );

@@ -33,7 +33,7 @@ fn run(seed: u64) {
         policy.letters.ttl = secs(LIFETIME_S);
     });
     let mut w = World::new(DEVICES, seed, policy);
-    w.replay = "cargo test -p kith-mail --test mail_sim household -- --nocapture".into();
+    w.replay = "cargo test --test mail_sim household -- --nocapture".into();
     (0..DEVICES).for_each(|n| w.admit(n));
     w.start_all();
     w.run_for(secs(2));

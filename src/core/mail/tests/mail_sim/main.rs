@@ -1,8 +1,8 @@
 //! Couriers in virtual time. The seeded network loses and delays packets and breaks links, nodes crash, and
 //! clocks are wrong. The laws that hold at each step are in `world/laws.rs`, which the courier's own tests use as well.
 //!
-//! `KITH_SIM_SEEDS` sets the number of seeds for each test (default 200), `KITH_SIM_SEED` replays one,
-//! `KITH_SIM_TRACE=1` prints every event.
+//! `KITH_SIM_SEEDS` sets the number of seeds for each test (default 10, or 200 with
+//! `KITH_SIM_LONG`), `KITH_SIM_SEED` replays one, `KITH_SIM_TRACE=1` prints every event.
 
 mod household;
 mod storm;
@@ -21,5 +21,6 @@ pub fn seeds(share: u64) -> Vec<u64> {
     if let Some(seed) = number("KITH_SIM_SEED") {
         return vec![seed];
     }
-    (1..=(number("KITH_SIM_SEEDS").unwrap_or(200) / share).max(1)).collect()
+    let default = if std::env::var_os("KITH_SIM_LONG").is_some() { 200 } else { 10 };
+    (1..=(number("KITH_SIM_SEEDS").unwrap_or(default) / share).max(1)).collect()
 }

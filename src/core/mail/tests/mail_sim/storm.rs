@@ -27,7 +27,7 @@ struct Plan {
 
 fn storm(test: &str, seed: u64, plan: &Plan) -> World {
     let mut w = World::new(NODES, seed, policy());
-    w.replay = format!("cargo test -p kith-mail --test mail_sim {test} -- --nocapture");
+    w.replay = format!("cargo test --test mail_sim {test} -- --nocapture");
     w.weather = Weather {
         delay: (ms(1), ms(80)),
         disk: (ms(1), ms(15)),

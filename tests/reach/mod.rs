@@ -1,7 +1,5 @@
 //! Nodes in separate homes, on an internet that the tests build from network namespaces.
 
-#[path = "../common/mod.rs"]
-mod common;
 mod folder;
 mod lost_device;
 mod matrix;

@@ -4,9 +4,6 @@
 //! `life` decides what happens, `model` derives what each device must know by then, and `judge` asks the daemons.
 //! CONTRIBUTING.md lists the environment variables.
 
-mod clock;
-#[path = "../common/mod.rs"]
-mod common;
 mod device;
 mod house;
 mod judge;
@@ -50,7 +47,7 @@ fn passes(seed: u64, steps: u64) -> bool {
         eprintln!(
             "seed {seed} passed in {:.0?}: {} days, {} devices, {} file changes, {} of {} messages arrived",
             begun.elapsed(),
-            (house.clock.now() - first_day).as_secs() / clock::DAY.as_secs(),
+            (house.clock.now() - first_day).as_secs() / crate::common::clock::DAY.as_secs(),
             model.members.len(),
             model.changes.len(),
             model.messages.iter().filter(|message| message.has_arrived).count(),
@@ -65,7 +62,7 @@ fn passes(seed: u64, steps: u64) -> bool {
     house.save_evidence();
     eprintln!(
         "{}\n\nseed {seed} failed: {}\nlogs and state: {}\n\
-         replay: KITH_HOUSEHOLD_SEEDS={seed} KITH_HOUSEHOLD_STEPS={steps} cargo test --test household\n",
+         replay: KITH_HOUSEHOLD_SEEDS={seed} KITH_HOUSEHOLD_STEPS={steps} cargo test --test integration household:: -- --ignored\n",
         house.story.join("\n"),
         panic.downcast_ref::<String>().map_or("see above", String::as_str),
         dir.keep().display(),
@@ -74,6 +71,7 @@ fn passes(seed: u64, steps: u64) -> bool {
 }
 
 #[test]
+#[ignore = "system: needs root, for network namespaces"]
 fn for_months_members_connect_and_everything_arrives_once_a_path_exists() {
     let seeds = setting("SEEDS").unwrap_or_else(|| "1".into());
     let (first, last) = seeds.split_once('-').unwrap_or((&seeds, &seeds));

@@ -1,8 +1,6 @@
 //! Files shared and fetched by several real daemons on loopback, with real files and crashes.
 
 mod changing;
-#[path = "../common/mod.rs"]
-mod common;
 mod crashing;
 mod deliveries;
 mod fetching;

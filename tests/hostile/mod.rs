@@ -1,9 +1,7 @@
 //! Attacks on a node by strangers and members over real sockets. After each attack the node must run
 //! without a panic, release its resources, and accept an honest node.
 
-mod client;
-#[path = "../common/mod.rs"]
-mod common;
+pub mod client;
 mod files;
 mod folder_peer;
 mod folders;

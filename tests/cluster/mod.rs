@@ -3,8 +3,6 @@
 mod alone;
 mod autoscaling;
 mod broadcasts;
-#[path = "../common/mod.rs"]
-mod common;
 mod directory;
 mod doctor;
 mod elsewhere;

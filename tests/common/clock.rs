@@ -1,16 +1,17 @@
-//! The clock that all daemons share. It runs in real time, and jumps whenever the test says so.
+//! A clock that programs share. It runs in real time, and jumps whenever the test says so.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
-use crate::common::LONG;
+use super::{Done, LONG};
 
+const STEP: Duration = Duration::from_millis(500);
 pub const MINUTE: Duration = Duration::from_secs(60);
 pub const HOUR: Duration = Duration::from_secs(3600);
 pub const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -24,7 +25,7 @@ pub struct Clock {
 impl Clock {
     /// Compiles `clock.c` into a directory.
     pub fn new(dir: &Path) -> Clock {
-        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/household/clock.c");
+        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/common/clock.c");
         let library = dir.join("clock.so");
         let mut compiler = Command::new("cc");
         compiler.args(["-O2", "-shared", "-fPIC", source, "-ldl", "-o"]).arg(&library);
@@ -42,6 +43,22 @@ impl Clock {
     /// The time since the Unix epoch.
     pub fn now(&self) -> Duration {
         SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970") + self.ahead
+    }
+
+    /// Lets time pass in steps that are shorter than any timeout between daemons.
+    pub fn pass(&mut self, time: Duration, daemons: &[Pid]) {
+        (0..time.div_duration_f32(STEP).ceil() as u32).for_each(|_| self.skip(STEP, daemons));
+    }
+
+    /// Runs a command on this clock, and lets time pass until it has ended.
+    pub fn hurry(&mut self, command: &mut Command) -> Done {
+        command.envs(self.environment()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = command.spawn().expect("the program starts");
+        while child.try_wait().expect("our child").is_none() {
+            assert!(self.ahead < HOUR, "{command:?} does not end");
+            self.skip(STEP, &[Pid::from_child(&child)]);
+        }
+        Done::of(child.wait_with_output().expect("our child"))
     }
 
     /// Waits until the daemons have nothing to do, and then moves the clock. No timeout can therefore expire because a

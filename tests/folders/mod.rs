@@ -3,8 +3,6 @@
 mod applications;
 mod causality;
 mod commands;
-#[path = "../common/mod.rs"]
-mod common;
 mod conflicts;
 mod deletions;
 mod disk_use;
@@ -26,7 +24,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use common::{Node, node, wait_or_say, wait_until};
+use crate::common::{Node, node, wait_or_say, wait_until};
 
 /// Starts nodes with these labels, and waits until all are linked with each other.
 fn linked(labels: &[&str]) -> Vec<Node> {
@@ -38,7 +36,7 @@ fn linked(labels: &[&str]) -> Vec<Node> {
         };
         nodes.push(setup.start());
     }
-    common::wait_for_full_mesh(&nodes);
+    crate::common::wait_for_full_mesh(&nodes);
     nodes
 }
 

@@ -2,8 +2,6 @@
 
 mod absence;
 mod audiences;
-#[path = "../common/mod.rs"]
-mod common;
 mod conversations;
 mod journeys;
 mod losing;

@@ -1,0 +1,52 @@
+# shellcheck shell=bash
+# Installs what the system and platform tiers of test.sh need. Sourced by it, never executed.
+
+# command:Debian package
+NEEDS=(cc:gcc openssl:openssl ip:iproute2 nft:nftables iptables:iptables curl:curl jq:jq ps:procps
+    mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs mkfs.exfat:exfatprogs mount.exfat-fuse:exfat-fuse setpriv:util-linux script:bsdutils mount:mount python3:python3 shellcheck:shellcheck unzip:unzip man:man-db
+    bindfs:bindfs faketime:faketime setfacl:acl groff:groff-base mandoc:mandoc zsh:zsh fish:fish
+    git:git ssh:openssh-client /usr/sbin/sshd:openssh-server
+    systemd-analyze:systemd) # not systemd-sysv: nothing is started or replaced
+# Without these, some tests or steps are skipped.
+OPTIONAL_NEEDS=(busybox:busybox dpkg-deb:dpkg zip:zip)
+PLATFORM_NEEDS=("${MINGW_NEEDS[@]}" wine:wine /usr/lib/wine/wine64:wine64)
+
+has_browser() {
+    local name
+    [[ -n ${CHROMIUM:-} ]] && return
+    for name in chromium chromium-browser google-chrome; do [[ -x /usr/bin/$name ]] && return; done
+    return 1
+}
+
+# As in tests/dist: the first Python in the path may not be Debian's.
+has_yaml() {
+    local python
+    for python in python3 /usr/bin/python3; do "$python" -c 'import yaml' 2>/dev/null && return; done
+    return 1
+}
+
+install_needs() { # FOR_PLATFORMS
+    local for_platforms=$1 missing lack version how='' as_root='' needs=("${NEEDS[@]}")
+    can_install_packages && as_root=1 && needs+=("${OPTIONAL_NEEDS[@]}")
+    [[ -z $as_root || -z $for_platforms || $(uname -m) != x86_64 ]] || needs+=("${PLATFORM_NEEDS[@]}")
+    mapfile -t missing < <(missing_packages "${needs[@]}")
+    # Chromium needs a font to draw text.
+    has_browser || missing+=(chromium fonts-dejavu-core)
+    has_yaml || missing+=(python3-yaml)
+    python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
+    lack=$(node_js_lack)
+    [[ -n $as_root && (${#missing[@]} -gt 0 || -n $lack) ]] && apt-get update -qq
+    if [[ -n $lack ]]; then
+        how="$lack: install Node.js $NODE_JS_LEAST or newer with npm (https://nodejs.org)"
+        # Debian's packages are used only if there is no other version and they are recent enough.
+        [[ -n $as_root && $lack == *' is missing' ]] || die "$how"
+        version=$(apt-cache policy nodejs | awk '$1 == "Candidate:" { print $2 }')
+        at_least "${version%%[+~-]*}" "$NODE_JS_LEAST" || die "$how; Debian's here is ${version:-none}"
+        missing+=(nodejs npm)
+    fi
+    ((${#missing[@]})) || return 0
+    [[ -n $as_root ]] || die "missing: ${missing[*]}. As root on Debian: apt-get install ${missing[*]}"
+    say "installing ${missing[*]}"
+    DEBIAN_FRONTEND=noninteractive \
+        apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+}

@@ -1,0 +1,14 @@
+//! Tests of the whole program. Most of them run real daemons, which `common` drives.
+
+mod cli;
+mod cluster;
+mod common;
+mod dist;
+mod docs;
+mod folders;
+mod hostile;
+mod household;
+mod mail;
+mod pieces;
+mod reach;
+mod tidy;
