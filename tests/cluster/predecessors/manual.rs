@@ -9,7 +9,7 @@ fn read(path: &str) -> String {
 }
 
 fn tests_in(path: &str) -> Vec<String> {
-    let name = |rest: &str| Some(rest.trim_start().strip_prefix("fn ")?.split_once('(')?.0.into());
+    let name = |rest: &str| Some(rest.split_once("fn ")?.1.split_once('(')?.0.into());
     read(path).split("#[test]").skip(1).filter_map(name).collect()
 }
 
