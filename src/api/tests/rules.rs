@@ -237,6 +237,9 @@ async fn the_real_server_answers_on_a_free_port_and_stops() {
     let body = actix_web::web::block(move || {
         ureq::get(format!("http://{addr}/api/v1/status"))
             .header("authorization", format!("Bearer {TOKEN}"))
+            .config()
+            .proxy(None)
+            .build()
             .call()
             .unwrap()
             .body_mut()
