@@ -83,7 +83,7 @@ END
 
 (($#)) || { usage >&2 && exit 2; }
 
-export PYTHONPATH=$ROOT/scripts/bench_summary${PYTHONPATH:+:$PYTHONPATH} # for journal.py
+export PYTHONPATH=$ROOT/scripts/bench_summary${PYTHONPATH:+:$PYTHONPATH} # for journal.py and baseline.py
 
 if [[ $1 == summary ]]; then
     shift

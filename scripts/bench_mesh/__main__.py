@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from itertools import product
 from pathlib import Path
 
+from baseline import executable
 from falsely import STUTTERING, falsely
 from figures import Figures
 from limit import limit
@@ -42,12 +43,6 @@ def number(text):
     if not text.isdecimal() or not 1 <= int(text) <= 999_999:
         raise argparse.ArgumentTypeError(f"a whole number of at least 1 is wanted, not '{text}'")
     return int(text)
-
-
-def executable(text: str) -> str:
-    if not os.path.isfile(text) or not os.access(text, os.X_OK):
-        raise argparse.ArgumentTypeError(f"'{text}' is not an executable file")
-    return os.path.abspath(text)
 
 
 def arguments():

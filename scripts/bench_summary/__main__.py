@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import journal
+from baseline import executable
 from runs import RUNS, Row, Run
 
 BENCH = Path(__file__).resolve().parent.parent / "bench.sh"
@@ -62,12 +63,6 @@ def cells(run: Run, row: Row, result: Result, older: list[Result]) -> list[str]:
 
 def version(program: str) -> str:
     return subprocess.run([program, "--version"], capture_output=True, text=True, check=True).stdout.split()[1]
-
-
-def executable(text: str) -> str:
-    if not os.path.isfile(text) or not os.access(text, os.X_OK):
-        raise argparse.ArgumentTypeError(f"'{text}' is not an executable file")
-    return os.path.abspath(text)
 
 
 def main() -> None:
