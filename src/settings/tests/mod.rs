@@ -13,6 +13,9 @@ use toml::Value;
 
 use super::*;
 
+/// The top of the repository. Cargo runs these tests in the directory of their package.
+const TOP: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+
 /// A configuration directory with these files below `network/`.
 fn directory(files: &[(&str, &str)]) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
@@ -123,7 +126,7 @@ fn lists_and_older_spellings_reach_the_shape() {
     let connect = Value::from(vec!["a.example:1", "127.0.0.1:2", "a.example:1"]);
     let key = "network.controller.target.connect".to_string();
     sources.flags.push(("--connect".into(), key, connect));
-    sources.sets.push("network.controller.target.file=profiles/bob.json".into());
+    sources.sets.push(format!("network.controller.target.file={TOP}/profiles/bob.json"));
     sources.sets.push("network.period=2".into());
     let loaded = load(&sources).unwrap();
     let network = &loaded.settings.network;
@@ -144,7 +147,7 @@ fn the_five_profiles_load_with_their_edges() {
     ] {
         // Settings that were changed in the web UI of a local cluster do not count.
         let (profile, chosen) = (Some(name.to_string()), Some(String::new()));
-        let config_dir = Some("config".into());
+        let config_dir = Some(Path::new(TOP).join("config"));
         let loaded = load(&Sources { config_dir, profile, chosen, ..Sources::default() }).unwrap();
         let listen = &loaded.settings.network.controller.listen;
         assert_eq!((listen.addr.to_string(), listen.port), ("::1".to_string(), port));
