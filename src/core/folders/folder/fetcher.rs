@@ -141,13 +141,20 @@ impl Folder {
     /// the entry again if that changes. Older versions give the same answer for a file that is only being changed.
     pub fn withdrawn(&mut self, request: &FilePart, peer: &NodeId, turn: &mut Turn) {
         let modern = self.members.get(peer).is_some_and(|member| member.modern);
-        if let Some(want) = self.fetching(&request.path, request.content)
-            && modern
+        if modern && self.fetching(&request.path, request.content).is_some() {
+            self.withdraw(&request.path, &Holder::Member(*peer), turn);
+        }
+    }
+
+    /// A holder no longer has what is wanted at this path. The want ends with its last holder.
+    pub(super) fn withdraw(&mut self, path: &FolderPath, holder: &Holder, turn: &mut Turn) {
+        if let Some(want) = self.wants.get_mut(path)
             && want.origin == Origin::Remote
-            && want.remove_holder(&Holder::Member(*peer))
+            && !want.is_applying()
+            && want.remove_holder(holder)
             && want.holders.is_empty()
         {
-            self.drop_want(&request.path, turn);
+            self.drop_want(path, turn);
             self.recheck(turn);
         }
     }

@@ -1,11 +1,9 @@
 //! Runs the replicas of a folder, and does their errands.
 
 use super::replicas::{Change, Delivery, Errand, Replica};
-use super::wants::Origin;
 use super::{Folder, FolderView, Miss, Turn, view};
 use crate::folders::Holder;
 use crate::folders::frame::NamedPart;
-use crate::folders::index::FolderPath;
 use crate::folders::replica::job::{Done, ReplicaHistory};
 use crate::folders::replica::protocol::ReplicaError;
 use crate::mesh::NodeId;
@@ -45,18 +43,6 @@ impl Folder {
             Errand::Look(path) => self.look(&path, turn),
             Errand::Writer(id) => self.writer_named(id, turn),
             Errand::Heard(id, record) => _ = self.state.members.insert(id, record),
-        }
-    }
-
-    fn withdraw(&mut self, path: &FolderPath, replica: &Holder, turn: &mut Turn) {
-        if let Some(want) = self.wants.get_mut(path)
-            && want.origin == Origin::Remote
-            && !want.is_applying()
-            && want.remove_holder(replica)
-            && want.holders.is_empty()
-        {
-            self.drop_want(path, turn);
-            self.recheck(turn);
         }
     }
 
