@@ -20,6 +20,8 @@ mod queries;
 mod resting;
 mod routing;
 mod run;
+#[path = "../seeds.rs"]
+mod seeds;
 mod services;
 mod shouting;
 

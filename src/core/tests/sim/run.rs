@@ -2,15 +2,9 @@
 
 use std::time::Duration;
 
-/// The seeds for one law. `KITH_SIM_SEED` replays a single seed. `KITH_SIM_SEEDS` sets the number
-/// of seeds, which is divided by `share` for laws that take long.
+/// The seeds for one law. Their number is divided by `share` for laws that take long.
 pub fn seeds(share: u64) -> Vec<u64> {
-    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    if let Some(seed) = number("KITH_SIM_SEED") {
-        return vec![seed];
-    }
-    let default = if std::env::var_os("KITH_SIM_LONG").is_some() { 200 } else { 10 };
-    (1..=(number("KITH_SIM_SEEDS").unwrap_or(default) / share).max(1)).collect()
+    crate::seeds::chosen(200, share)
 }
 
 /// Times measured over all seeds.

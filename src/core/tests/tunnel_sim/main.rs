@@ -7,25 +7,18 @@
 mod end;
 mod link;
 mod node;
+#[path = "../seeds.rs"]
+mod seeds;
 mod world;
 
 use std::time::Duration;
 
 use self::world::{Faults, World};
 
-fn seeds() -> Vec<u64> {
-    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let default = if std::env::var_os("KITH_SIM_LONG").is_some() { 200 } else { 10 };
-    match number("KITH_SIM_SEED") {
-        Some(seed) => vec![seed],
-        None => (1..=number("KITH_SIM_SEEDS").unwrap_or(default)).collect(),
-    }
-}
-
 /// Runs all seeds. Returns how many connections completed, how many failed, and how often they were resumed.
 fn run(faults: Faults) -> [usize; 3] {
     let mut totals = [0; 3];
-    for seed in seeds() {
+    for seed in seeds::chosen(200, 1) {
         let mut world = World::new(seed, faults);
         world.storm(4000);
         world.settle();

@@ -13,6 +13,8 @@ mod people;
 mod replica;
 mod replica_storms;
 mod scenarios;
+#[path = "../../../tests/seeds.rs"]
+mod seeds;
 mod store;
 mod storm;
 mod tree;
@@ -20,16 +22,6 @@ mod world;
 
 use storm::Storm;
 use world::Setup;
-
-fn seeds(default: u64) -> Vec<u64> {
-    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let default =
-        if std::env::var_os("KITH_SIM_LONG").is_some() { default } else { default.div_ceil(20) };
-    match number("KITH_SIM_SEED") {
-        Some(seed) => vec![seed],
-        None => (1..=number("KITH_SIM_SEEDS").unwrap_or(default).max(1)).collect(),
-    }
-}
 
 /// Runs each seed on its own thread, and tells which ones failed.
 fn for_each_seed(test: impl Fn(u64) + Send + Copy + 'static) {
@@ -44,7 +36,7 @@ fn for_seeds(default: u64, test: impl Fn(u64) + Send + Copy + 'static) {
         let run = run.spawn(move || test(seed)).expect("a thread");
         run.join().is_err()
     };
-    let failed: Vec<u64> = seeds(default).into_iter().filter(fails).take(10).collect();
+    let failed: Vec<u64> = seeds::chosen(default, 1).into_iter().filter(fails).take(10).collect();
     assert!(
         failed.is_empty(),
         "seeds {failed:?} failed; replay one with\n\

@@ -5,6 +5,8 @@
 //! `KITH_SIM_LONG`), `KITH_SIM_SEED` replays one, `KITH_SIM_TRACE=1` prints every event.
 
 mod household;
+#[path = "../../../tests/seeds.rs"]
+mod seeds;
 mod storm;
 #[path = "../../courier/tests/world/mod.rs"]
 #[allow(dead_code, reason = "the courier's own tests use the rest")]
@@ -17,10 +19,5 @@ pub mod kith {
 
 /// The seeds of one test. With a `share` of 2, a long test runs only half of them.
 pub fn seeds(share: u64) -> Vec<u64> {
-    let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    if let Some(seed) = number("KITH_SIM_SEED") {
-        return vec![seed];
-    }
-    let default = if std::env::var_os("KITH_SIM_LONG").is_some() { 200 } else { 10 };
-    (1..=(number("KITH_SIM_SEEDS").unwrap_or(default) / share).max(1)).collect()
+    seeds::chosen(200, share)
 }
