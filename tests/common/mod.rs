@@ -28,6 +28,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use self::clock::Clock;
+
 /// A timeout that is only reached when a test fails.
 pub const LONG: Duration = Duration::from_secs(40);
 
@@ -186,6 +188,12 @@ impl Setup {
         self
     }
 
+    /// Runs the daemon on a clock that the test can move.
+    pub fn on(self, clock: &Clock) -> Setup {
+        let variables = clock.environment().into_iter();
+        variables.fold(self, |setup, (name, path)| setup.env(name, &path.display().to_string()))
+    }
+
     pub fn joins(self, addr: SocketAddr) -> Setup {
         self.arg("--connect").arg(addr.to_string())
     }
@@ -325,6 +333,10 @@ impl Node {
 
     pub fn pid(&self) -> u32 {
         self.child.id()
+    }
+
+    pub fn process(&self) -> Pid {
+        Pid::from_child(&self.child)
     }
 
     pub fn stdout(&self) -> String {

@@ -8,7 +8,6 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use rustix::process::Pid;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use tempfile::TempDir;
@@ -90,13 +89,9 @@ pub fn sharing_a_clock<const N: usize>(labels: [&str; N]) -> [Machine; N] {
 
 /// Lets time pass for machines from [`sharing_a_clock`]. They do all that falls due meanwhile.
 pub fn pass(time: Duration, machines: &[&Machine]) {
-    let pid =
-        |machine: &&Machine| Pid::from_raw(machine.node().pid().cast_signed()).expect("a pid");
+    let daemons = Vec::from_iter(machines.iter().map(|machine| machine.node().process()));
     let clock = machines[0].clock.as_ref().expect("they share a clock");
-    clock
-        .lock()
-        .expect("no panic while locked")
-        .pass(time, &Vec::from_iter(machines.iter().map(pid)));
+    clock.lock().expect("no panic while locked").pass(time, &daemons);
 }
 
 /// Adds the folder on the first machine, joins it on the others, and syncs it.

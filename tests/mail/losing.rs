@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::common::clock::{Clock, MINUTE};
 use crate::common::letters::{cluster, letter, push, wait_kept, wait_pulled, wait_state};
 use crate::common::{Node, node, wait_until};
 
@@ -79,8 +80,10 @@ fn a_frozen_relay_costs_a_moment_and_no_letter() {
 
 #[test]
 fn a_letter_that_nobody_signs_for_expires_and_says_so() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut clock = Clock::new(dir.path());
     let mut nodes = cluster(&["alice", "bob", "carol"], |_, setup| {
-        setup.set("relay.mailbox=false").set("mail.ttl=60")
+        setup.on(&clock).set("relay.mailbox=false").set("mail.ttl=60")
     });
     let bob = nodes[1].id.clone();
     drop(nodes.remove(1).kill());
@@ -89,7 +92,11 @@ fn a_letter_that_nobody_signs_for_expires_and_says_so() {
     assert_eq!(letter(&nodes[0], &id)["state"], "queued");
     let said = nodes[0].tell(&["letters", "show", &id]);
     assert!(said.contains("offline"), "{said}");
-    // The shortest lifetime is a minute, so this only checks that the letter waits.
-    std::thread::sleep(Duration::from_millis(500));
+    let daemons = Vec::from_iter(nodes.iter().map(Node::process));
+    clock.pass(Duration::from_secs(5), &daemons);
     assert_eq!(letter(&nodes[0], &id)["state"], "queued");
+    wait_until("it has expired", || {
+        clock.skip(MINUTE, &daemons);
+        letter(&nodes[0], &id)["state"] == "expired"
+    });
 }
