@@ -130,8 +130,6 @@ mod tests {
         );
         page.letters.clear();
         page.label.clear();
-        insta::assert_snapshot!(conversation(&page, WRITTEN_MS), @r#"
-        no messages to or from 22222222; send one with kith msg WHO TEXT
-        "#);
+        insta::assert_snapshot!(conversation(&page, WRITTEN_MS), @"no messages to or from 22222222; send one with kith msg WHO TEXT");
     }
 }

@@ -388,18 +388,12 @@ mod tests {
     #[test]
     fn a_push_is_one_line() {
         let mut one = Pushed { letter: sent(LetterState::Queued), warnings: vec![] };
-        insta::assert_snapshot!(pushed(&one, NOW_MS), @r#"
-        message 33333333 to bob (22222222): queued, kept here until it is delivered or 7 days have passed
-        "#);
+        insta::assert_snapshot!(pushed(&one, NOW_MS), @"message 33333333 to bob (22222222): queued, kept here until it is delivered or 7 days have passed");
         one.letter.expires_ms = one.letter.created_ms + 5_400_000;
         one.letter.label.clear();
-        insta::assert_snapshot!(pushed(&one, NOW_MS), @r#"
-        message 33333333 to 22222222: queued, kept here until it is delivered or 90 minutes have passed
-        "#);
+        insta::assert_snapshot!(pushed(&one, NOW_MS), @"message 33333333 to 22222222: queued, kept here until it is delivered or 90 minutes have passed");
         one.letter = sent(LetterState::Delivered);
-        insta::assert_snapshot!(pushed(&one, NOW_MS), @r#"
-        message 33333333 to bob (22222222): already delivered; it was created 65 s ago
-        "#);
+        insta::assert_snapshot!(pushed(&one, NOW_MS), @"message 33333333 to bob (22222222): already delivered; it was created 65 s ago");
     }
 
     #[test]
@@ -424,9 +418,7 @@ mod tests {
         failed after 1.23 s: it will not be retried, no relay, and mail.direct_fallback is ask\u{1b}
         "#);
         let direct = Letter { hops: vec![], ..sent(LetterState::Sent) };
-        insta::assert_snapshot!(turned(&direct, Duration::ZERO), @r#"
-        sent after 0.00 s: directly to the recipient
-        "#);
+        insta::assert_snapshot!(turned(&direct, Duration::ZERO), @"sent after 0.00 s: directly to the recipient");
     }
 
     #[test]
@@ -524,9 +516,7 @@ mod tests {
         no pending messages
         "#);
         let none = Letters { letters: vec![], conversations: vec![] };
-        insta::assert_snapshot!(letters(&none, NOW_MS, TerminalStyle::default()), @r#"
-        no messages yet; send one with kith msg WHO TEXT
-        "#);
+        insta::assert_snapshot!(letters(&none, NOW_MS, TerminalStyle::default()), @"no messages yet; send one with kith msg WHO TEXT");
     }
 
     #[test]
