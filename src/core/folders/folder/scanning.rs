@@ -5,18 +5,15 @@ use std::time::Duration;
 
 use super::damage::Finding;
 use super::suspects::Unread;
-use super::wants::Origin;
-use super::wants::Stage;
+use super::wants::{Origin, Stage};
 use super::{Folder, Phase, Turn};
 use crate::folders::contact::Urgency;
 use crate::folders::entry::Kind;
 use crate::folders::event::{Answer, Command, Effect, RowUpdate};
 use crate::folders::frame::Absence;
-use crate::folders::index::Stamp;
-use crate::folders::index::{FolderPath, Row, Seen, is_within};
+use crate::folders::index::{FolderPath, Row, Seen, Stamp, is_within};
 use crate::folders::problem::FolderProblem;
-use crate::folders::scan::Damage;
-use crate::folders::scan::{Conditions, Found, Notice, ScanReport, Scope};
+use crate::folders::scan::{Conditions, Damage, Found, Notice, ScanReport, Scope};
 use crate::folders::status::{Hold, HoldReason, Stop};
 use crate::mesh::low_power::PowerMode;
 
