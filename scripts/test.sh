@@ -44,6 +44,7 @@ esac
 [[ $# -le 1 || $1 != -* ]] || die "$1 takes no further argument"
 # An incremental build is slower the first time, and so are the simulators that it makes.
 export CARGO_INCREMENTAL=0
+CARGO_TEST=(cargo test --locked --config .cargo/tiers.toml)
 
 for_platforms=${KITH_PREBUILD_PLATFORMS:-} results=() left_out=''
 summary() {
@@ -98,7 +99,7 @@ all_can_be_tested() {
 # If everything can be tested, a skipped test is a failure.
 rust_tests() { # ARGUMENT...
     if all_can_be_tested; then export KITH_TESTS_COMPLETE=1; fi
-    cargo test --locked --no-fail-fast "$@"
+    "${CARGO_TEST[@]}" --no-fail-fast "$@"
 }
 
 SYSTEM_TESTS=(--lib --test integration -- --ignored)
@@ -126,7 +127,7 @@ tiers() {
 not_in() { sort -u | comm -23 - <(say "$1" | sort -u); } # LINES
 
 listed_tests() { # ARGUMENT... -- ARGUMENT...
-    cargo test --locked --quiet "$@" --list | sed -n 's/: test$//p' | sed 's/.*:://'
+    "${CARGO_TEST[@]}" --quiet "$@" --list | sed -n 's/: test$//p' | sed 's/.*:://'
 }
 
 # The platform layer is left out, because it has tests for other systems.
