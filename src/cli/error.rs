@@ -1,10 +1,11 @@
 //! Errors of commands: what failed, why, the remedy, and the exit status.
 
-use std::io::{ErrorKind, Write};
+use std::io::ErrorKind;
 
 use serde_json::json;
 
 use crate::api::failure::{Code, Problem};
+use crate::cli::terminal_style::print_aside;
 use crate::settings::{Problems, explained};
 use crate::text::program::KITH;
 use crate::text::{COMMAND_COLUMNS_MAX, escape_to};
@@ -175,8 +176,7 @@ impl CliError {
 
     /// Prints the error to stderr and returns the exit status.
     pub fn report(&self) -> Exit {
-        // If stderr is closed, only the exit status reports the error.
-        let _ = std::io::stderr().write_all(self.lines().as_bytes());
+        print_aside(&self.lines());
         self.exit
     }
 }

@@ -1,6 +1,6 @@
 //! Handles Ctrl-C in verbs that wait for the daemon.
 
-use std::io::Write;
+use crate::cli::terminal_style::print_aside;
 
 /// The usual exit status after SIGINT.
 const INTERRUPTED: i32 = 130;
@@ -12,8 +12,7 @@ pub fn says(words: impl Fn() -> String + Send + 'static) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let heard = runtime.and_then(|runtime| runtime.block_on(tokio::signal::ctrl_c()));
         if heard.is_ok() {
-            // stderr may be closed.
-            let _ = std::io::stderr().write_all(format!("\n{}\n", words()).as_bytes());
+            print_aside(&format!("\n{}\n", words()));
             std::process::exit(INTERRUPTED);
         }
     };

@@ -1,6 +1,6 @@
 //! `node invite`: prints a line that lets another machine join, also as a QR code.
 
-use std::io::{IsTerminal, Write};
+use std::io::IsTerminal;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use super::args::{Flags, InviteArgs, Limit};
 use super::client::{Client, Reply};
 use super::error::{CliError, Exit};
 use super::members::{prompt, succession};
-use super::terminal_style::{TerminalStyle, print};
+use super::terminal_style::{TerminalStyle, print, print_aside};
 use super::{daemon, table};
 use crate::api::invitation::Invitation;
 use crate::api::members::{AskInvitation, AskRevoke, IssuedInvitation};
@@ -50,8 +50,7 @@ pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<
         let old = invitation.terms.as_ref().and_then(|terms| terms.replaces.as_deref());
         beside += &succession::outlook(old.unwrap_or_default(), replacement, &before, &after);
     }
-    // A closed stderr must not prevent the output.
-    let _ = std::io::stderr().write_all(beside.as_bytes());
+    print_aside(&beside);
     print(&format!("{}\n", invitation.line))
 }
 

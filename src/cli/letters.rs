@@ -1,7 +1,7 @@
 //! The verbs `push` and `pull`.
 
 use std::fs::File;
-use std::io::{IsTerminal, Read, Write};
+use std::io::{IsTerminal, Read};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -14,7 +14,7 @@ use super::notify::Notices;
 use super::queries::pretty;
 use super::receive::tell_of_files;
 use super::send::{attachments, recipients};
-use super::terminal_style::{TerminalStyle, print, print_for_good, somebody_reads};
+use super::terminal_style::{TerminalStyle, print, print_aside, print_for_good, somebody_reads};
 use super::{daemon, interrupt, table};
 use crate::api::letters::TEXT_BYTES_MAX;
 use crate::api::op;
@@ -187,7 +187,7 @@ fn finish(
 /// Prints a line to stderr. Ignores errors, because the result is still printed to stdout.
 pub(super) fn print_note(line: &str) {
     let line = format!("{}\n", escape_to(line, crate::text::COMMAND_COLUMNS_MAX));
-    let _ = std::io::stderr().write_all(line.as_bytes());
+    print_aside(&line);
 }
 
 /// Formats the value as JSON, indented or in a single line.

@@ -3,7 +3,7 @@
 //! Standard output gets the URL and then the path of each received file. Everything else goes to standard error.
 
 use std::fmt::Display;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use serde_json::json;
 use super::args::LinkArgs;
 use super::error::{CliError, Exit};
 use super::invite::qr_code;
-use super::terminal_style::{TerminalStyle, print};
+use super::terminal_style::{TerminalStyle, print, print_aside};
 use crate::link::address::lan_addresses;
 use crate::link::{Content, Ending, Event, Inbox, Link, Shared};
 use crate::net::interfaces::is_public;
@@ -185,8 +185,7 @@ fn shown(text: impl Display) -> String {
 }
 
 fn note(text: &str) {
-    // A closed stderr must not end the transfers.
-    let _ = io::stderr().write_all(format!("{text}\n").as_bytes());
+    print_aside(&format!("{text}\n"));
 }
 
 fn failed(what: impl Into<String>, why: impl Display, remedy: &str) -> CliError {

@@ -14,7 +14,7 @@ use super::own_node::{ENVIRONMENT_FILE, HOME};
 use super::program_name::called;
 use super::queries::pretty;
 use super::table::{Column, Table};
-use super::terminal_style::{TerminalStyle, print};
+use super::terminal_style::{TerminalStyle, print, print_aside};
 use crate::actors::messages::SettingRow;
 use crate::api::requests::{Checked, Config, Wrong};
 use crate::api::shapes::Shaped;
@@ -83,8 +83,7 @@ pub fn check(flags: &Flags, effective: LoadSettings, json: bool) -> Result<(), C
 fn warn(warnings: &[String]) {
     let line = |text: &String| format!("warning: {}\n", tame(text, WARNING_COLUMNS_MAX));
     let lines: String = warnings.iter().map(line).collect();
-    // stderr may be closed.
-    let _ = std::io::stderr().write_all(lines.as_bytes());
+    print_aside(&lines);
 }
 
 fn as_json(shape: impl Serialize) -> Result<String, CliError> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::client::poll;
 use super::error::{CliError, Exit};
-use super::members::prompt::say;
+use crate::cli::terminal_style::print_aside;
 use crate::os::stdio::{discard_typed_input, has_typed_input};
 use crate::text::pasted::{Code, PASTED_BYTES_MAX, PasteError, find};
 use crate::text::typed::decode;
@@ -38,7 +38,7 @@ fn from_pipe() -> io::Result<String> {
 }
 
 fn from_terminal<T: Code>(prompt: &str) -> Result<String, CliError> {
-    say(prompt);
+    print_aside(prompt);
     let mut input = input();
     let text = until_complete::<T>(|| {
         let mut paste = String::new();
@@ -66,6 +66,6 @@ pub(super) fn until_complete<T: Code>(
         if paste.trim().is_empty() || !matches!(find::<T>(&text), Err(PasteError::Invalid(_))) {
             return Ok(text);
         }
-        say("It is incomplete. Paste the rest, or press Enter:\n");
+        print_aside("It is incomplete. Paste the rest, or press Enter:\n");
     }
 }

@@ -1,6 +1,6 @@
 //! Shows the progress of a transfer on stderr, since stdout is for the result.
 
-use std::io::{IsTerminal, Write};
+use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
@@ -9,6 +9,7 @@ use super::args::Progress;
 use super::error::{CliError, Exit};
 use super::table;
 use crate::api::shapes::{Kind, Shaped, Transfer};
+use crate::cli::terminal_style::print_aside;
 
 /// Minimum interval between two lines if stderr is no terminal.
 const LINE_EVERY: Duration = Duration::from_secs(1);
@@ -99,5 +100,5 @@ impl ProgressDisplay {
 
 /// Prints a line to stderr. Ignores errors, because the result is still printed to stdout.
 fn say(line: &str) {
-    let _ = std::io::stderr().write_all(format!("{line}\n").as_bytes());
+    print_aside(&format!("{line}\n"));
 }

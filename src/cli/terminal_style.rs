@@ -1,4 +1,4 @@
-//! The capabilities of stdout, and printing to it.
+//! The capabilities of stdout, and printing to it and to stderr.
 
 use std::io::{Error, ErrorKind, IsTerminal, Write};
 
@@ -32,9 +32,22 @@ impl TerminalStyle {
 
 /// Prints to stdout and flushes it.
 pub fn print(text: &str) -> Result<(), CliError> {
+    // The test harness captures only what the macros print.
+    if cfg!(test) {
+        print!("{text}");
+        return Ok(());
+    }
     let mut stdout = std::io::stdout().lock();
     let done = stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush());
     done.map_err(|error| CliError::output(&error))
+}
+
+/// Prints to stderr. A closed stderr must not fail the command, so errors are ignored.
+pub fn print_aside(text: &str) {
+    if cfg!(test) {
+        return eprint!("{text}");
+    }
+    let _ = std::io::stderr().write_all(text.as_bytes());
 }
 
 /// Like [`print()`], but if stdout is a file, also syncs the file. Some disks do not report before a sync that they are

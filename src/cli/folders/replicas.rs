@@ -16,7 +16,7 @@ use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
 use crate::cli::members::prompt;
 use crate::cli::table::{hosted_policy, local_time, replica_results, sentence};
-use crate::cli::terminal_style::print;
+use crate::cli::terminal_style::{print, print_aside};
 use crate::cli::time_zone::local_zone;
 use crate::store::replicas::ReplicaError;
 use crate::text::program::KITH;
@@ -39,7 +39,7 @@ pub fn verify(client: &Client, args: &VerifyArgs) -> Result<(), CliError> {
     CliError::gravest(done.replicas.iter().map(|replica| {
         let one = ReplicaResults { name: done.name.clone(), replicas: vec![replica.clone()] };
         let Some(cost) = cost_of_giving_up(replica) else { return verdict(&one, action) };
-        prompt::say(&format!("{cost}\nMembers then upload their own versions. The history stays until --keep ends it.\n"));
+        print_aside(&format!("{cost}\nMembers then upload their own versions. The history stays until --keep ends it.\n"));
         prompt::confirm(args.yes, "", "Give that up?")?;
         let only = ReplicaArgs { on: Some(replica.id.0.to_string()), ..args.replicas.clone() };
         control(client, &only, ReplicaAction::GiveUp)

@@ -1,6 +1,5 @@
 //! `folder wait`.
 
-use std::io::Write;
 use std::time::Duration;
 
 use super::call_and_print;
@@ -13,6 +12,7 @@ use crate::cli::error::{CliError, Exit};
 use crate::cli::members::succession;
 use crate::cli::send::recipients::rejoined;
 use crate::cli::table::sentence;
+use crate::cli::terminal_style::print_aside;
 use crate::text::program::KITH;
 
 pub fn wait(client: &Client, args: &WaitArgs) -> Result<(), CliError> {
@@ -32,8 +32,7 @@ pub fn wait(client: &Client, args: &WaitArgs) -> Result<(), CliError> {
     for folder in &waited.folders {
         for warning in folder.warnings.iter().filter(|_| !args.json) {
             let line = sentence(&format!("warning: {}: {warning}", folder.name));
-            // stderr may be closed.
-            let _ = writeln!(std::io::stderr(), "{line}");
+            print_aside(&format!("{line}\n"));
         }
         pending.extend(folder.pending.iter().map(|what| format!("{}: {what}", folder.name)));
     }

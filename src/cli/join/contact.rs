@@ -1,7 +1,5 @@
 //! Tries the addresses of an invitation, and reports if nobody answers.
 
-use std::io::Write;
-
 use super::super::client::Client;
 use super::super::doctor::facts::{DialResult, SeedResult};
 use super::super::doctor::probe;
@@ -9,6 +7,7 @@ use super::super::error::CliError;
 use super::super::terminal_style::print;
 use crate::api::op;
 use crate::api::requests::AskConnect;
+use crate::cli::terminal_style::print_aside;
 use crate::mesh::proxy::Proxy;
 use crate::text::escape;
 
@@ -51,8 +50,7 @@ pub fn connect(client: &Client, addrs: &[String]) -> Result<(), CliError> {
 /// Warns on stderr if nothing listens at any of the addresses. Takes a few seconds at most.
 pub fn warn_if_unanswered(addrs: Vec<String>, proxy: Option<&Proxy>) {
     if let Some(warning) = warning(&probe(addrs, proxy)) {
-        // A closed stderr does not make the join fail.
-        let _ = std::io::stderr().write_all(warning.as_bytes());
+        print_aside(&warning);
     }
 }
 

@@ -12,7 +12,7 @@ use crate::cli::args::{Flags, LeaveArgs};
 use crate::cli::client::{Client, poll};
 use crate::cli::error::{CliError, Exit};
 use crate::cli::table::sentence;
-use crate::cli::terminal_style::{TerminalStyle, print};
+use crate::cli::terminal_style::{TerminalStyle, print, print_aside};
 use crate::cli::{daemon, ssh};
 use crate::mesh::peers::REFUSED_AS_REMOVED;
 use crate::text::program::{KITH, PROGRAM};
@@ -36,7 +36,7 @@ pub fn leave(flags: &Flags, args: LeaveArgs) -> Result<(), CliError> {
     let shared = list.as_ref().ok().filter(|list| has_others(list));
     let is_attended = TerminalStyle::of_stdout().is_for_people() && io::stdin().is_terminal();
     if is_attended && shared.is_none() && list.as_ref().is_ok_and(|list| list.own().is_some()) {
-        prompt::say(&format!(
+        print_aside(&format!(
             "warning: leaving ends the network, because this is its only device; {KITH} down only stops kith\n"
         ));
         if !args.yes && prompt::ask_unless_unattended("Leave the network?")? == Some(false) {
@@ -90,13 +90,13 @@ fn remove_self(
     };
     let stopping = client.call(&op::remove_member(&ask))?.need_new_code;
     if !stopping.is_empty() {
-        prompt::say(&format!(
+        print_aside(&format!(
             "warning: backups on {} stop until an admin makes a new recovery code with: {PROGRAM} folder rekey NAME\n",
             first_few(&Vec::from_iter(stopping.iter().map(|name| escape(name))))
         ));
     }
     match list.successor() {
-        Some(successor) => prompt::say(&succession::unfinished_handover(client, successor)?),
+        Some(successor) => print_aside(&succession::unfinished_handover(client, successor)?),
         None => last_admin::confirm_listed(Ok(list), true)?,
     }
     let plan = format!(
@@ -104,7 +104,7 @@ fn remove_self(
         escape(&own.name)
     );
     if !args.yes {
-        prompt::say(&plan);
+        print_aside(&plan);
         match prompt::ask_unless_unattended("Leave the network?")? {
             Some(true) => {}
             Some(false) => return Err(prompt::unconfirmed()),

@@ -12,7 +12,7 @@ use super::args::{AdminArgs, Flags, MembersArgs, MembersVerb, RenameArgs};
 use super::client::Client;
 use super::error::CliError;
 use super::program_name::called;
-use super::terminal_style::{TerminalStyle, print, print_for_good};
+use super::terminal_style::{TerminalStyle, print, print_aside, print_for_good};
 use super::{daemon, table};
 use crate::api::members::{AskAcceptList, AskAddMember, AskAdmin, AskRename, Members};
 use crate::api::op;
@@ -83,20 +83,20 @@ fn recovery_code(client: &Client, delete_key: bool, json: bool) -> Result<(), Cl
     let answer = client.reply(&op::recovery_code())?;
     let code = answer.body()?;
     print_for_good(&if json { answer.pretty()? } else { format!("{}\n", code.recovery_code) })?;
-    prompt::say(
+    print_aside(
         "Store this code in a password manager or on paper. Whoever has it controls the member list.\n\
          You need it to remove this device if it is lost.\n",
     );
     let question = "Delete the owner key from this device, so that a thief cannot use it?";
     if !delete_key && !prompt::agrees(question)? {
-        prompt::say(&format!(
+        print_aside(&format!(
             "The owner key stays on this device; {} members recovery-code --delete-key deletes it.\n",
             called()
         ));
         return Ok(());
     }
     client.reply(&op::delete_owner_key(&code))?;
-    prompt::say("The owner key is deleted. This code is now its only copy.\n");
+    print_aside("The owner key is deleted. This code is now its only copy.\n");
     Ok(())
 }
 

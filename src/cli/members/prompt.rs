@@ -1,10 +1,11 @@
 //! Asks the user for confirmation and for the recovery code.
 
-use std::io::{self, BufRead, IsTerminal, Read, Write};
+use std::io::{self, BufRead, IsTerminal, Read};
 use std::time::Duration;
 
 use crate::cli::error::{CliError, Exit};
 use crate::cli::paste;
+use crate::cli::terminal_style::print_aside;
 use crate::members::OwnerKey;
 use crate::os::timeout::within;
 use crate::text::pasted::find;
@@ -15,12 +16,6 @@ const ANSWER_BYTES_MAX: u64 = 4096;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 
 const CONTINUE: &str = "Continue anyway?";
-
-/// Writes to stderr.
-pub fn say(text: &str) {
-    // A closed stderr must not fail the command.
-    let _ = io::stderr().write_all(text.as_bytes());
-}
 
 /// One line from the terminal.
 fn read() -> Result<String, CliError> {
@@ -41,7 +36,7 @@ pub fn agrees(question: &str) -> Result<bool, CliError> {
     if !io::stdin().is_terminal() {
         return Ok(false);
     }
-    say(&format!("{question} [y/N] "));
+    print_aside(&format!("{question} [y/N] "));
     Ok(is_yes(&read()?))
 }
 
@@ -55,17 +50,17 @@ pub fn ask_unless_unattended(question: &str) -> Result<Option<bool>, CliError> {
     if !io::stdin().is_terminal() {
         return Ok(None);
     }
-    say(&format!("{question} [y/N] "));
+    print_aside(&format!("{question} [y/N] "));
     let line = within(ANSWER_TIMEOUT, read).transpose()?.filter(|line| !line.is_empty());
     if line.is_none() {
-        say("\nno answer, so this goes on as in a script\n");
+        print_aside("\nno answer, so this goes on as in a script\n");
     }
     Ok(line.as_deref().map(is_yes))
 }
 
 /// Prints a warning. On a terminal, fails unless the user wants to go on or has passed `--yes`; a script goes on.
 pub fn warn(warning: &str, yes: bool) -> Result<(), CliError> {
-    say(&format!("warning: {warning}\n"));
+    print_aside(&format!("warning: {warning}\n"));
     if yes || !io::stdin().is_terminal() || agrees(CONTINUE)? {
         return Ok(());
     }
@@ -74,7 +69,7 @@ pub fn warn(warning: &str, yes: bool) -> Result<(), CliError> {
 
 /// Like [`warn`], but also goes on if nobody answers.
 pub fn warn_unless_unattended(warning: &str, yes: bool) -> Result<(), CliError> {
-    say(&format!("warning: {warning}\n"));
+    print_aside(&format!("warning: {warning}\n"));
     if !yes && ask_unless_unattended(CONTINUE)? == Some(false) {
         return Err(unconfirmed());
     }
@@ -91,7 +86,7 @@ pub fn confirm(yes: bool, plan: &str, question: &str) -> Result<(), CliError> {
     if yes {
         return Ok(());
     }
-    say(plan);
+    print_aside(plan);
     if agrees(question)? {
         return Ok(());
     }

@@ -10,7 +10,7 @@ use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::folders::{after_removal, parse_time};
 use crate::cli::queries::pretty;
-use crate::cli::terminal_style::print;
+use crate::cli::terminal_style::{print, print_aside};
 use crate::cli::time_zone::local_zone;
 use crate::cli::{daemon, table};
 use crate::text::escape;
@@ -113,7 +113,7 @@ fn plan_all(
         })
         .collect();
     if checked.iter().any(Result::is_err) {
-        prompt::say("no device was removed\n");
+        print_aside("no device was removed\n");
     }
     CliError::gravest(checked.into_iter())?;
     // Removing an admin can undo admissions, and a device that has left can remove no other.

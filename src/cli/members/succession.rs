@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use super::prompt;
 use crate::api::folders::Folder;
 use crate::api::invitation::Replacement;
 use crate::api::members::{ListState, Member, MemberRole, Members};
@@ -10,7 +9,7 @@ use crate::api::op;
 use crate::cli::client::{Client, poll};
 use crate::cli::error::{CliError, Exit};
 use crate::cli::table;
-use crate::cli::terminal_style::{print, print_for_good};
+use crate::cli::terminal_style::{print, print_aside, print_for_good};
 use crate::text::program::{KITH, PROGRAM};
 use crate::text::{escape, first_few};
 
@@ -115,7 +114,7 @@ pub fn arrive(client: &Client) -> Result<(), CliError> {
         print("the owner key is on the disk of the device that this one replaces\n")?;
         print(&new_list(&before, &after))?;
     } else {
-        read()?.problems.iter().for_each(|problem| prompt::say(&format!("warning: {problem}\n")));
+        read()?.problems.iter().for_each(|problem| print_aside(&format!("warning: {problem}\n")));
     }
     let folders = client.call(&op::folders())?;
     let offered = Vec::from_iter(folders.offers.iter().map(|offer| escape(&offer.name)));
@@ -175,7 +174,7 @@ pub fn surrender_key(client: &Client) -> Result<(), CliError> {
     let code = client.call(&op::recovery_code())?;
     print_for_good(&format!("{}\n", code.recovery_code))?;
     client.reply(&op::delete_owner_key(&code))?;
-    prompt::say(
+    print_aside(
         "Store this recovery code. The owner key is deleted here, so it is the only copy.\n",
     );
     Ok(())

@@ -16,9 +16,8 @@ use self::source::{Opened, unreadable};
 use super::parse_time;
 use crate::cli::args::{Flags, RecoverArgs};
 use crate::cli::error::{CliError, Exit};
-use crate::cli::members::prompt::say;
 use crate::cli::table::{local_time, sentence};
-use crate::cli::terminal_style::print;
+use crate::cli::terminal_style::{print, print_aside};
 use crate::cli::time_zone::local_zone;
 use crate::store::replicas::{
     Conversation, Moment, RecoveredTree, Recovery, RecoveryError, RecoveryTally, Unfinished,
@@ -51,7 +50,7 @@ pub fn recover(flags: &Flags, args: &RecoverArgs) -> Result<(), CliError> {
     }
     let (folder, clock_ms) = (archive.folder, archive.summary.now_ms);
     if args.at.is_some() && clock_ms.abs_diff(unix_ms()) > SKEW_MS_MAX {
-        say(&format!(
+        print_aside(&format!(
             "warning: --at goes by the replica's clock, which now shows {}\n",
             shown_time(clock_ms)
         ));
@@ -138,7 +137,7 @@ fn progress(total: u64) -> Box<dyn FnMut(u64)> {
         bar.inc(bytes);
         if shown.elapsed() >= PROGRESS_EVERY && bar.is_hidden() {
             shown = Instant::now();
-            say(&format!("{} of {}\n", size(bar.position()), size(total)));
+            print_aside(&format!("{} of {}\n", size(bar.position()), size(total)));
         }
     })
 }
@@ -190,7 +189,7 @@ fn report(args: &RecoverArgs, recovery: &Recovery, tally: &RecoveryTally) -> Res
     let unvouched = Vec::from_iter(unvouched.map(|path| path.to_string()));
     if !unvouched.is_empty() {
         let paths = sentence(&first_few(&unvouched));
-        say(&format!(
+        print_aside(&format!(
             "warning: a device that was removed has last written or deleted {paths}; if it was stolen, use --at with an earlier time\n"
         ));
     }

@@ -8,7 +8,7 @@ use crate::api::op;
 use crate::cli::args::Flags;
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
-use crate::cli::members::prompt::say;
+use crate::cli::terminal_style::print_aside;
 use crate::cli::{daemon, paste};
 use crate::net::redial::{REDIAL_FOR, Redial};
 use crate::net::replica::Call;
@@ -113,7 +113,7 @@ impl Source {
                 let (call, addr) = Call::find(addrs.clone(), &tls, &code.key())?;
                 let dial = move || Call::dial(&[addr], &tls, &code.key()).map(|(call, _)| call);
                 Box::new(Redial::new(call, dial, || {
-                    say(&format!(
+                    print_aside(&format!(
                         "the connection broke; trying again for {} s\n",
                         REDIAL_FOR.as_secs()
                     ))
