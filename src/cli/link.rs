@@ -13,7 +13,7 @@ use serde_json::json;
 use super::args::LinkArgs;
 use super::error::{CliError, Exit};
 use super::invite::qr_code;
-use super::terminal_style::{TerminalStyle, print, print_aside};
+use super::terminal_style::{TerminalStyle, print, print_line_aside};
 use crate::link::address::lan_addresses;
 use crate::link::{Content, Ending, Event, Inbox, Link, Shared};
 use crate::net::interfaces::is_public;
@@ -81,16 +81,16 @@ fn run(content: Content, purpose: &str, args: &LinkArgs, json: bool) -> Result<(
                 let style = TerminalStyle::of_stdout();
                 let room = style.columns.and_then(|columns| Some((columns.try_into().ok()?, 0)));
                 let color = style.color && io::stderr().is_terminal();
-                note(qr_code(&url, color, room).trim_end_matches('\n'));
+                print_line_aside(qr_code(&url, color, room).trim_end_matches('\n'));
             }
             print(&format!("{url}\n"))?;
         }
-        note(&explanation(purpose, lifetime, &addresses));
+        print_line_aside(&explanation(purpose, lifetime, &addresses));
         link.serve(content, lifetime, report, close).await.map_err(cannot_serve)
     })?;
     match ending {
-        Ending::Expired => note("The link has expired."),
-        Ending::Closed { aborted: 0 } => note("The link is closed."),
+        Ending::Expired => print_line_aside("The link has expired."),
+        Ending::Closed { aborted: 0 } => print_line_aside("The link is closed."),
         Ending::Closed { aborted } => {
             return Err(failed("the link was closed", format!("transfers aborted: {aborted}"), ""));
         }
@@ -165,27 +165,27 @@ fn termination() -> io::Result<impl Future<Output = ()>> {
 
 fn report(event: Event) {
     match event {
-        Event::Sent { name, to } => note(&format!("sent {} to {to}", shown(name))),
+        Event::Sent { name, to } => print_line_aside(&format!("sent {} to {to}", shown(name))),
         Event::Received { path, bytes, from } => {
-            note(&format!("received {} from {from}:", size(bytes)));
+            print_line_aside(&format!("received {} from {from}:", size(bytes)));
             let path = shown(path.display());
             if print(&format!("{path}\n")).is_err() {
-                note(&path);
+                print_line_aside(&path);
             }
         }
-        Event::Failed { name, why } => note(&format!("failed: {}: {}", shown(name), shown(why))),
+        Event::Failed { name, why } => {
+            print_line_aside(&format!("failed: {}: {}", shown(name), shown(why)))
+        }
         Event::Draining(count) => {
-            note(&format!("No new transfers are accepted; waiting for {count} in progress."));
+            print_line_aside(&format!(
+                "No new transfers are accepted; waiting for {count} in progress."
+            ));
         }
     }
 }
 
 fn shown(text: impl Display) -> String {
     escape_to(&text.to_string(), COLUMNS_MAX)
-}
-
-fn note(text: &str) {
-    print_aside(&format!("{text}\n"));
 }
 
 fn failed(what: impl Into<String>, why: impl Display, remedy: &str) -> CliError {

@@ -9,7 +9,7 @@ use super::args::Progress;
 use super::error::{CliError, Exit};
 use super::table;
 use crate::api::shapes::{Kind, Shaped, Transfer};
-use crate::cli::terminal_style::print_aside;
+use crate::cli::terminal_style::print_line_aside;
 
 /// Minimum interval between two lines if stderr is no terminal.
 const LINE_EVERY: Duration = Duration::from_secs(1);
@@ -61,8 +61,8 @@ impl ProgressDisplay {
         match self {
             ProgressDisplay::Silent => {}
             ProgressDisplay::Json => match serde_json::to_string(&Shaped::new(transfer)) {
-                Ok(json) => say(&json),
-                Err(error) => say(&format!("cannot write JSON: {error}")),
+                Ok(json) => print_line_aside(&json),
+                Err(error) => print_line_aside(&format!("cannot write JSON: {error}")),
             },
             ProgressDisplay::Redrawn(bar) => {
                 bar.set_length(transfer.bytes);
@@ -76,7 +76,7 @@ impl ProgressDisplay {
                 // A share has no size until its files are listed.
                 let is_unmeasured = transfer.kind == Kind::Share && transfer.bytes == 0;
                 if !transfer.phase.is_over() && !is_unmeasured && last.as_ref().is_none_or(stale) {
-                    say(&line);
+                    print_line_aside(&line);
                     *last = Some((Instant::now(), line));
                 }
             }
@@ -93,12 +93,7 @@ impl ProgressDisplay {
     /// Prints an additional message if the output is for people.
     pub fn note(&self, text: &str) {
         if self.talks() {
-            say(text);
+            print_line_aside(text);
         }
     }
-}
-
-/// Prints a line to stderr. Ignores errors, because the result is still printed to stdout.
-fn say(line: &str) {
-    print_aside(&format!("{line}\n"));
 }

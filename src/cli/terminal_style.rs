@@ -50,6 +50,11 @@ pub fn print_aside(text: &str) {
     let _ = std::io::stderr().write_all(text.as_bytes());
 }
 
+/// Like [`print_aside`], and ends the line.
+pub fn print_line_aside(line: &str) {
+    print_aside(&format!("{line}\n"));
+}
+
 /// Like [`print()`], but if stdout is a file, also syncs the file. Some disks do not report before a sync that they are
 /// full.
 pub fn print_for_good(text: &str) -> Result<(), CliError> {

@@ -12,7 +12,7 @@ use crate::cli::error::{CliError, Exit};
 use crate::cli::members::succession;
 use crate::cli::send::recipients::rejoined;
 use crate::cli::table::sentence;
-use crate::cli::terminal_style::print_aside;
+use crate::cli::terminal_style::print_line_aside;
 use crate::text::program::KITH;
 
 pub fn wait(client: &Client, args: &WaitArgs) -> Result<(), CliError> {
@@ -32,7 +32,7 @@ pub fn wait(client: &Client, args: &WaitArgs) -> Result<(), CliError> {
     for folder in &waited.folders {
         for warning in folder.warnings.iter().filter(|_| !args.json) {
             let line = sentence(&format!("warning: {}: {warning}", folder.name));
-            print_aside(&format!("{line}\n"));
+            print_line_aside(&line);
         }
         pending.extend(folder.pending.iter().map(|what| format!("{}: {what}", folder.name)));
     }
