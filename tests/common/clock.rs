@@ -36,8 +36,9 @@ impl Clock {
     }
 
     /// The environment of a program that uses this clock.
-    pub fn environment(&self) -> [(&'static str, PathBuf); 2] {
-        [("LD_PRELOAD", self.library.clone()), ("KITH_TEST_CLOCK", self.path.clone())]
+    pub fn environment(&self) -> [(&'static str, String); 2] {
+        [("LD_PRELOAD", &self.library), ("KITH_TEST_CLOCK", &self.path)]
+            .map(|(name, path)| (name, path.display().to_string()))
     }
 
     /// The time since the Unix epoch.

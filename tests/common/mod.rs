@@ -190,8 +190,7 @@ impl Setup {
 
     /// Runs the daemon on a clock that the test can move.
     pub fn on(self, clock: &Clock) -> Setup {
-        let variables = clock.environment().into_iter();
-        variables.fold(self, |setup, (name, path)| setup.env(name, &path.display().to_string()))
+        clock.environment().iter().fold(self, |setup, (name, value)| setup.env(name, value))
     }
 
     pub fn joins(self, addr: SocketAddr) -> Setup {

@@ -77,7 +77,7 @@ pub fn sharing<const N: usize>(labels: [&str; N]) -> [Machine; N] {
 pub fn sharing_a_clock<const N: usize>(labels: [&str; N]) -> [Machine; N] {
     let mut machines = stopped(labels);
     let clock = Clock::new(machines[0].home.path());
-    let env = clock.environment().map(|(name, path)| (name, path.display().to_string()));
+    let env = clock.environment();
     let clock = Arc::new(Mutex::new(clock));
     for machine in &mut machines {
         (machine.env, machine.clock) = (env.to_vec(), Some(clock.clone()));

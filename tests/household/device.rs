@@ -25,7 +25,7 @@ pub struct Device {
     /// Contains `home`, `backup`, `log`, and for a replica `code`.
     dir: PathBuf,
     program: PathBuf,
-    clock: [(&'static str, PathBuf); 2],
+    clock: [(&'static str, String); 2],
     daemon: Option<Child>,
 }
 
