@@ -847,9 +847,8 @@ const tests = {
     for (const name of [...VIEWS, "browser"]) {
       await tab(page, name === "browser" ? "folders" : name);
       if (name === "browser") await page.tap(".folder .browse");
-      const loaded = { browser: "[data-entry]", settings: ".setting", folders: ".folder", dashboard: "[data-attention]", relays: "#panel-relays td", peers: "#panel-peers td", files: ".transfer" }[name];
-      if (loaded) await page.waitForSelector(loaded);
-      if (name === "log") await page.waitForSelector('.log li:has-text("9dae25dc9dae25dc")');
+      const loaded = { browser: "[data-entry]", settings: ".setting", folders: ".folder", dashboard: "[data-attention]", relays: "#panel-relays td", peers: "#panel-peers td", files: ".transfer", letters: ".conversation", network: "[data-node], canvas", log: '.log li:has-text("9dae25dc9dae25dc")' }[name];
+      await page.waitForSelector(loaded);
       const wide = () => [...document.querySelectorAll("html, .panel:not([hidden], #panel-network), .panel:not([hidden], #panel-network) *")].filter((one) => one.scrollWidth > one.clientWidth && one.clientWidth > 0 && getComputedStyle(one).overflowX !== "visible" && getComputedStyle(one).textOverflow !== "ellipsis").map((one) => one.className || one.tagName);
       assert.deepEqual(await page.evaluate(wide), [], name);
       assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390, name);
