@@ -3,7 +3,6 @@
 
 MACOS=aarch64-apple-darwin
 LAB=$ROOT/scripts/platforms/lab.py
-cross_builds='' # the id of their process
 
 need_rust_target() { use_rust_target "$1" || skip "Rust has no standard library for $1: rustup target add $1"; }
 
@@ -13,34 +12,13 @@ need_packages() { # COMMAND:PACKAGE...
     [[ -z $missing ]] || skip "these packages are missing: $missing"
 }
 
-# A type check needs no C libraries, so their build scripts, which need Apple's SDK, are overridden.
+# Only kith-os has code of its own for macOS, so the other packages need no second run of clippy.
 check_macos() (
-    local aws_lc override overrides=()
     need_rust_target "$MACOS"
-    aws_lc=aws_lc_$(cargo pkgid --locked aws-lc-sys | sed 's/.*@//; s/\./_/g')
-    for override in "$aws_lc.rustc-cfg=['universal']" "$aws_lc.root=''" "$aws_lc.include=''" \
-        "$aws_lc.libcrypto='crypto'" "zstd.root=''"; do
-        overrides+=(--config "target.$MACOS.$override")
-    done
-    cargo clippy --quiet --locked --target "$MACOS" "${overrides[@]}" --package kith --package kith-os -- -D warnings &&
-        cargo clippy --quiet --locked --target "$MACOS" --package kith-os --all-targets -- -D warnings
+    local options=(--target "$MACOS" --config "target.$MACOS.rustflags=['-Dwarnings']")
+    cargo_without_c "$MACOS" check "${options[@]}" --package kith &&
+        cargo_without_c "$MACOS" clippy "${options[@]}" --package kith-os --all-targets
 )
-
-# The tests often wait for daemons, so the builds for other systems use that idle processor time. Their output and
-# status are not needed, because their own steps run them again.
-start_cross_builds() {
-    set -m # for a process group that can be stopped as a whole
-    chrt --idle 0 "$ROOT/scripts/test.sh" macOS 'Windows build' </dev/null &>/dev/null &
-    cross_builds=$!
-    set +m
-}
-
-await_cross_builds() {
-    wait "$cross_builds" || say 'the builds for other systems have failed; their steps follow'
-    cross_builds=''
-}
-
-stop_cross_builds() { ! alive "$cross_builds" || kill -- "-$cross_builds"; }
 
 need_windows_tools() {
     need_packages "${MINGW_NEEDS[@]}"
@@ -62,7 +40,8 @@ cargo_for_windows() { # COMMAND ARGUMENT...
 
 build_windows() (
     need_windows_tools
-    cargo_for_windows clippy --package kith-os --all-targets && cargo_for_windows build --package kith
+    cargo_for_windows clippy --package kith-os --all-targets &&
+        cargo_for_windows test --package kith-os --tests --no-run && cargo_for_windows build --package kith
 )
 
 test_under_wine() (

@@ -5,12 +5,13 @@
 #   --system                 the linters, the tests that need root or other programs, long simulations
 #                            and the browser; as root, it installs what they need
 #   --platforms              macOS and Windows, which need cross compilers and Wine
+#   --system --platforms     both, which is faster than one after the other
 #   STEP...                  only the steps of these names, such as: scripts/test.sh macOS 'Windows build'
-# With KITH_PREBUILD_PLATFORMS=1, --system also builds for --platforms while its tests wait.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 source "$ROOT/scripts/toolchain.sh"
+source "$ROOT/scripts/steps.sh"
 source "$ROOT/scripts/platform-checks.sh"
 source "$ROOT/scripts/test-needs.sh"
 cd "$ROOT"
@@ -25,65 +26,29 @@ export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}
 export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
 
 need_cargo
-case ${1:-} in
---only)
+if [[ ${1:-} == --only ]]; then
     (($# >= 2)) || die 'usage: scripts/test.sh --only PACKAGE [FILTER]'
     [[ $2 == kith ]] && package=kith || package=kith-${2#kith-}
     # .cargo/node/Cargo.toml says why node is selected.
     only=(cargo test --locked --no-fail-fast --package "$package" --package node --tests)
     listed=$("${only[@]}" -- --list "${@:3}")
     [[ $listed == *': test'* ]] || die "$package has no test that matches '${*:3}'"
-    exec "${only[@]}" --quiet -- "${@:3}"
-    ;;
-'' | --quick) selected=(tests) ;;
---system) selected=("${SYSTEM_STEPS[@]}") ;;
---platforms) selected=("${PLATFORM_STEPS[@]}") ;;
--*) die "there is no flag $1; the top of this script lists them" ;;
-*) selected=("$@") ;;
-esac
-[[ $# -le 1 || $1 != -* ]] || die "$1 takes no further argument"
+    "${only[@]}" --quiet -- "${@:3}"
+    exit
+fi
+for argument in "${@:-tests}"; do
+    case $argument in
+    --quick) selected+=(tests) ;;
+    --system) selected+=("${SYSTEM_STEPS[@]}") ;;
+    --platforms) selected+=("${PLATFORM_STEPS[@]}") ;;
+    -*) die "there is no flag $argument here; the top of this script lists them" ;;
+    *) selected+=("$argument") ;;
+    esac
+done
 # An incremental build is slower the first time, and so are the simulators that it makes.
 export CARGO_INCREMENTAL=0
+HOST=$(rustc --print host-tuple)
 CARGO_TEST=(cargo test --locked --config .cargo/tiers.toml)
-
-for_platforms=${KITH_PREBUILD_PLATFORMS:-} results=() left_out=''
-summary() {
-    say ''
-    say 'step                    seconds  result'
-    printf '%s\n' "${results[@]}"
-    [[ -z $left_out ]] || say "$left_out"
-}
-
-is_selected() { # NAME
-    local name
-    for name in "${selected[@]}"; do [[ $name == "$1" ]] && return; done
-    return 1
-}
-
-step() { # NAME COMMAND...
-    local name=$1 begin=$SECONDS result=ok code=0
-    shift
-    is_selected "$name" || return 0
-    say "== $name"
-    : >"$skip_reason"
-    "$@" || code=$?
-    [[ ! -s $skip_reason ]] || result="SKIPPED: $(<"$skip_reason")"
-    ((code == 0)) || result="FAILED (exit status $code)"
-    results+=("$(printf '%-22s  %7d  %s' "$name" $((SECONDS - begin)) "$result")")
-    ((code == 0)) && return
-    summary
-    exit 1
-}
-
-# Ends a step, which must be a subshell, as skipped. Where everything can be installed, the step fails instead.
-skip() { # REASON
-    if can_install_packages && all_can_be_tested && [[ $(uname -m) == x86_64 ]]; then
-        die "nothing may be skipped as root on Debian, but $1"
-    fi
-    say "SKIPPED: $1"
-    say "$1" >"$skip_reason"
-    exit 0
-}
 
 dependencies() (
     # Compiling it takes minutes, which only a complete run is worth.
@@ -111,7 +76,7 @@ system_tests() {
     rust_tests "${SYSTEM_TESTS[@]}" --quiet
 }
 
-long_simulations() { KITH_SIM_LONG=1 rust_tests "${SIMULATIONS[@]}" --quiet; }
+long_simulations() { KITH_SIM_PERCENT=${KITH_SIM_PERCENT:-25} rust_tests "${SIMULATIONS[@]}" --quiet; }
 
 # A test is in no tier if it is not compiled, or if it is ignored and no step above runs it.
 tiers() {
@@ -166,13 +131,22 @@ browser() (
     cd "$ROOT/web" && npm run --silent test:page && npm run --silent e2e
 )
 
-skip_reason=$(mktemp)
-trap 'rm -f "$skip_reason"; stop_cross_builds' EXIT
+# These steps only compute, so a busy processor cannot change their result.
+computing_steps() {
+    step 'cargo clippy' cargo_without_c "$HOST" clippy --all-targets -- -D warnings
+    RUSTDOCFLAGS='-D warnings' step 'cargo doc' cargo_without_c "$HOST" doc --no-deps --document-private-items
+    step 'tiers' tiers
+    step 'long simulations' long_simulations
+    step 'macOS' check_macos
+    step 'Windows build' build_windows
+}
+
+for_platforms=''
 for name in "${selected[@]}"; do
     grep -qF "step '$name' " "$ROOT/scripts/test.sh" || die "there is no step '$name'"
     [[ $name != @(macOS|Win*) ]] || for_platforms=1
 done
-[[ ${selected[*]} == tests ]] || selected+=('what tests need' 'rustup fmt' 'rustup clippy' 'cross builds')
+[[ ${selected[*]} == tests ]] || selected+=('what tests need' 'rustup fmt' 'rustup clippy')
 
 step 'what tests need' install_needs "$for_platforms"
 for component in fmt clippy; do
@@ -180,25 +154,19 @@ for component in fmt clippy; do
         rustup component add "${component/fmt/rustfmt}"
 done
 step 'tests' rust_tests -- --quiet
+if is_selected 'system tests'; then in_background computing_steps; else computing_steps; fi
 step 'scripts' scripts/lint.sh shell
 step 'python' scripts/lint.sh python
 step 'javascript' scripts/lint.sh javascript
 step 'cargo deny' dependencies
 step 'cargo fmt' cargo fmt --check
-step 'cargo clippy' cargo clippy --quiet --locked --all-targets -- -D warnings
-step 'cargo doc' env RUSTDOCFLAGS='-D warnings' cargo doc --quiet --locked --no-deps --document-private-items
-step 'tiers' tiers
-[[ ${1:-} != --system || -z $for_platforms ]] || start_cross_builds
 step 'system tests' system_tests
-step 'long simulations' long_simulations
 step 'page' page
-export KITH_NODE=${CARGO_TARGET_DIR:-$ROOT/target}/debug/kith # as the tests have built it
+export KITH_NODE=$TARGET_DIR/debug/kith # as the tests have built it
 step 'replica format' replica_format
 step 'browser' browser
 step 'five nodes' scripts/start.sh --fresh --for 5
-[[ -z $cross_builds ]] || step 'cross builds' await_cross_builds
-step 'macOS' check_macos
-step 'Windows build' build_windows
+await_background
 step 'Wine unit tests' test_under_wine
 step 'Wine smoke test' smoke_test_under_wine
 summary

@@ -116,3 +116,15 @@ encode_flags() {
     local IFS=$'\x1f'
     say "$*"
 }
+
+# Runs a cargo command that links nothing, without the build scripts of the C libraries. They take a minute, and for
+# macOS they need Apple's SDK.
+cargo_without_c() { # TARGET COMMAND ARGUMENT...
+    local aws_lc override overrides=()
+    aws_lc=aws_lc_$(cargo pkgid --locked aws-lc-sys | sed 's/.*@//; s/\./_/g') || return
+    for override in "$aws_lc.rustc-cfg=['universal']" "$aws_lc.root=''" "$aws_lc.include=''" \
+        "$aws_lc.libcrypto='crypto'" "zstd.root=''"; do
+        overrides+=(--config "target.$1.$override")
+    done
+    cargo "$2" --quiet --locked "${overrides[@]}" "${@:3}"
+}

@@ -1,7 +1,6 @@
 //! Many cores in virtual time in a seeded network. The names of the tests are the laws of the mesh.
 //!
-//! `KITH_SIM_SEEDS` sets how many seeds each law runs (default 10, or 200 with `KITH_SIM_LONG`),
-//! `KITH_SIM_SEED` replays one.
+//! A law has 200 seeds; `../seeds.rs` says which of them run.
 
 mod callback;
 mod carried;

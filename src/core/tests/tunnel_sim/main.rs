@@ -1,8 +1,7 @@
 //! Simulates forwarded connections between two nodes in virtual time. The forwarders, tunnels, multiplexers and wire
 //! format are the real ones. Links break and replace each other, and each node learns of that at its own moment.
 //!
-//! `KITH_SIM_SEED` replays one seed, and `KITH_SIM_SEEDS` sets their number (default 10, or 200
-//! with `KITH_SIM_LONG`).
+//! A test has 200 seeds; `../seeds.rs` says which of them run.
 
 mod end;
 mod link;

@@ -3,8 +3,8 @@
 //!
 //! `world` drives the cores, `store` models the disk, `people` and `accidents` act, and `laws` judges by the `ledger`.
 //!
-//! `KITH_SIM_SEEDS` sets the number of seeds (default 5, or 100 with `KITH_SIM_LONG`; fewer with
-//! replicas), `KITH_SIM_SEED` replays one, `KITH_SIM_TRACE=1` prints every event.
+//! A test has 100 seeds, or fewer with replicas; `src/core/tests/seeds.rs` says which of them run.
+//! `KITH_SIM_TRACE=1` prints every event.
 
 mod accidents;
 mod laws;

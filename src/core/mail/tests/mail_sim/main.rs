@@ -1,8 +1,8 @@
 //! Couriers in virtual time. The seeded network loses and delays packets and breaks links, nodes crash, and
 //! clocks are wrong. The laws that hold at each step are in `world/laws.rs`, which the courier's own tests use as well.
 //!
-//! `KITH_SIM_SEEDS` sets the number of seeds for each test (default 10, or 200 with
-//! `KITH_SIM_LONG`), `KITH_SIM_SEED` replays one, `KITH_SIM_TRACE=1` prints every event.
+//! A test has 200 seeds; `src/core/tests/seeds.rs` says which of them run. `KITH_SIM_TRACE=1`
+//! prints every event.
 
 mod household;
 #[path = "../../../tests/seeds.rs"]
