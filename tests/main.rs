@@ -11,4 +11,5 @@ mod household;
 mod mail;
 mod pieces;
 mod reach;
+mod steps;
 mod tidy;
