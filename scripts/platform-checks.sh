@@ -12,13 +12,15 @@ need_packages() { # COMMAND:PACKAGE...
     [[ -z $missing ]] || skip "these packages are missing: $missing"
 }
 
-# Only kith-os has code of its own for macOS, so the other packages need no second run of clippy.
-check_macos() (
+cargo_for_macos() ( # COMMAND ARGUMENT...
     need_rust_target "$MACOS"
-    local options=(--target "$MACOS" --config "target.$MACOS.rustflags=['-Dwarnings']")
-    cargo_without_c "$MACOS" check "${options[@]}" --package kith &&
-        cargo_without_c "$MACOS" clippy "${options[@]}" --package kith-os --all-targets
+    cargo_without_c "$MACOS" "$1" --target "$MACOS" --config "target.$MACOS.rustflags=['-Dwarnings']" "${@:2}"
 )
+
+# Only kith-os has code of its own for macOS.
+lint_macos() { cargo_for_macos clippy --package kith-os --all-targets; }
+
+check_macos() { cargo_for_macos check --package kith; }
 
 need_windows_tools() {
     need_packages "${MINGW_NEEDS[@]}"

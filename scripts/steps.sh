@@ -50,14 +50,18 @@ skip() { # REASON
     exit 0
 }
 
-# Runs the steps of a function on the processor time that the following steps leave idle. Their output is printed when
-# they have ended.
-in_background() { # FUNCTION
+# Runs the steps of a function on the processor time that a following step leaves idle, and prints their output when they
+# have ended. If that step is not selected, they run in the foreground.
+beside() { # NAME FUNCTION
+    if ! is_selected "$1"; then
+        "$2"
+        return
+    fi
     set -m # for a process group that can be stopped as a whole
     (
         set +m
         chrt --idle --pid 0 "$BASHPID"
-        "$1"
+        "$2"
     ) </dev/null &>"$step_files/background" &
     background=$!
     set +m

@@ -16,8 +16,8 @@ source "$ROOT/scripts/platform-checks.sh"
 source "$ROOT/scripts/test-needs.sh"
 cd "$ROOT"
 
-SYSTEM_STEPS=(scripts python javascript 'cargo deny' 'cargo fmt' 'cargo clippy' 'cargo doc' tiers
-    'system tests' 'long simulations' page 'replica format' browser 'five nodes')
+SYSTEM_STEPS=('system tests' scripts python javascript 'cargo deny' 'cargo fmt' 'cargo clippy' tiers
+    'long simulations' page 'replica format' browser 'five nodes')
 PLATFORM_STEPS=(macOS 'Windows build' 'Wine unit tests' 'Wine smoke test')
 
 # Most tests wait for daemons or the disk half of the time.
@@ -132,14 +132,13 @@ browser() (
 )
 
 # These steps only compute, so a busy processor cannot change their result.
-computing_steps() {
+compiling_steps() {
     step 'cargo clippy' cargo_without_c "$HOST" clippy --all-targets -- -D warnings
-    RUSTDOCFLAGS='-D warnings' step 'cargo doc' cargo_without_c "$HOST" doc --no-deps --document-private-items
     step 'tiers' tiers
-    step 'long simulations' long_simulations
-    step 'macOS' check_macos
+    step 'macOS' lint_macos
     step 'Windows build' build_windows
 }
+simulating_steps() { step 'long simulations' long_simulations; }
 
 for_platforms=''
 for name in "${selected[@]}"; do
@@ -154,19 +153,24 @@ for component in fmt clippy; do
         rustup component add "${component/fmt/rustfmt}"
 done
 step 'tests' rust_tests -- --quiet
-if is_selected 'system tests'; then in_background computing_steps; else computing_steps; fi
+beside 'system tests' compiling_steps
+step 'system tests' system_tests # first, because later it would wait for cargo's lock
 step 'scripts' scripts/lint.sh shell
 step 'python' scripts/lint.sh python
 step 'javascript' scripts/lint.sh javascript
 step 'cargo deny' dependencies
 step 'cargo fmt' cargo fmt --check
-step 'system tests' system_tests
 step 'page' page
 export KITH_NODE=$TARGET_DIR/debug/kith # as the tests have built it
 step 'replica format' replica_format
 step 'browser' browser
 step 'five nodes' scripts/start.sh --fresh --for 5
 await_background
+beside 'Wine smoke test' simulating_steps
 step 'Wine unit tests' test_under_wine
 step 'Wine smoke test' smoke_test_under_wine
+await_background
+# These run before a release, and are in no tier.
+RUSTDOCFLAGS='-D warnings' step 'cargo doc' cargo_without_c "$HOST" doc --no-deps --document-private-items
+step 'macOS program' check_macos
 summary

@@ -11,7 +11,7 @@ fn run_steps(dir: &Path, behind: &str, front: &str) -> Done {
         source "$0/lib.sh" && source "$0/steps.sh"
         selected=(behind front) behind=$1
         computing() { step behind sh -c "$behind"; }
-        in_background computing
+        beside front computing
         step 'not selected' false
         step front sh -c "$2"
         await_background
