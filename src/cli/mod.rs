@@ -63,8 +63,7 @@ pub fn parse(words: impl IntoIterator<Item = std::ffi::OsString>) -> Result<Cli,
         words.push("--help".into());
     }
     let cli = args::read(words).map_err(|said| {
-        // stdout or stderr may be closed.
-        let _ = said.print();
+        terminal_style::print_usage(&said);
         if said.use_stderr() { Exit::Usage } else { Exit::Done }
     })?;
     args::fits(&cli).map_err(|trouble| trouble.report())?;

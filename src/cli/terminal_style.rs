@@ -55,6 +55,14 @@ pub fn print_line_aside(line: &str) {
     print_aside(&format!("{line}\n"));
 }
 
+/// Prints the help, the version or a usage error. Its stream may be closed, so errors are ignored.
+pub fn print_usage(said: &clap::Error) {
+    if cfg!(test) {
+        return eprint!("{said}");
+    }
+    let _ = said.print();
+}
+
 /// Like [`print()`], but if stdout is a file, also syncs the file. Some disks do not report before a sync that they are
 /// full.
 pub fn print_for_good(text: &str) -> Result<(), CliError> {
