@@ -15,11 +15,13 @@ summary() {
     [[ -z $left_out ]] || say "$left_out"
 }
 
-is_selected() { # NAME
+is_among() { # NAME NAME...
     local name
-    for name in "${selected[@]}"; do [[ $name == "$1" ]] && return; done
+    for name in "${@:2}"; do [[ $name == "$1" ]] && return; done
     return 1
 }
+
+is_selected() { is_among "$1" "${selected[@]}"; } # NAME
 
 # A step that fails ends the script.
 step() { # NAME COMMAND...

@@ -25,10 +25,10 @@ has_yaml() {
     return 1
 }
 
-install_needs() { # FOR_PLATFORMS
-    local for_platforms=$1 missing lack version how='' as_root='' needs=("${NEEDS[@]}")
+install_needs() { # FOR_WINDOWS
+    local for_windows=$1 missing lack version how='' as_root='' needs=("${NEEDS[@]}")
     can_install_packages && as_root=1 && needs+=("${OPTIONAL_NEEDS[@]}")
-    [[ -z $as_root || -z $for_platforms || $(uname -m) != x86_64 ]] || needs+=("${PLATFORM_NEEDS[@]}")
+    [[ -z $as_root || -z $for_windows || $(uname -m) != x86_64 ]] || needs+=("${PLATFORM_NEEDS[@]}")
     mapfile -t missing < <(missing_packages "${needs[@]}")
     # Chromium needs a font to draw text.
     has_browser || missing+=(chromium fonts-dejavu-core)

@@ -1,12 +1,5 @@
 #!/usr/bin/env bash
-# Runs one tier of the tests.
-#   (no argument)            what `cargo test` runs; needs only Rust and a C compiler
-#   --only PACKAGE [FILTER]  the same for one package, such as folders, store or kith
-#   --system                 the linters, the tests that need root or other programs, long simulations
-#                            and the browser; as root, it installs what they need
-#   --platforms              macOS and Windows, which need cross compilers and Wine
-#   --system --platforms     both, which is faster than one after the other
-#   STEP...                  only the steps of these names, such as: scripts/test.sh macOS 'Windows build'
+# Runs the tests; see usage below.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -19,6 +12,43 @@ cd "$ROOT"
 SYSTEM_STEPS=('system tests' scripts python javascript 'cargo deny' 'cargo fmt' 'cargo clippy' tiers
     'long simulations' page 'replica format' browser 'five nodes')
 PLATFORM_STEPS=(macOS 'Windows build' 'Wine unit tests' 'Wine smoke test')
+RELEASE_STEPS=('cargo doc' 'macOS program') # in no tier
+STEPS=(tests "${SYSTEM_STEPS[@]}" "${PLATFORM_STEPS[@]}" "${RELEASE_STEPS[@]}")
+
+usage() {
+    cat <<END
+usage: scripts/test.sh               what cargo test runs; needs only Rust and a C compiler
+       scripts/test.sh --only PACKAGE [FILTER] [OPTION...]
+                                     the same for one package, or for its tests whose names contain FILTER;
+                                     options include --list, --nocapture, and --ignored for the system tier
+       scripts/test.sh --system      the linters, the tests that need root or other programs, long simulations
+                                     and the browser; as root, it installs what they need
+       scripts/test.sh --platforms   macOS and Windows; after --system in one command, it takes less time
+       scripts/test.sh STEP...       only these steps
+
+packages: $(packages | xargs)
+steps: $(step_names)
+END
+}
+
+packages() { cargo tree --locked --workspace --depth 0 --prefix none | sed -nE 's/^(kith-([a-z]+)|(kith)) .*/\2\3/p'; }
+
+step_names() { printf "'%s' " "${STEPS[@]}"; }
+
+test_package() { # PACKAGE [FILTER] [OPTION...]
+    local name=${1#kith-} package=kith options=() option listed
+    grep -qxF -- "$name" <<<"$(packages)" || die "there is no package '$1', only: $(packages | xargs)"
+    [[ $name == kith ]] || package=kith-$name
+    for option in "${@:2}"; do [[ $option == @(--|--list) ]] || options+=("$option"); done
+    # .cargo/node/Cargo.toml says why node is selected.
+    local run=(cargo test --locked --no-fail-fast --package "$package" --package node --tests)
+    listed=$("${run[@]}" -- --list "${options[@]}" | sed -n 's/: test$//p')
+    [[ -n $listed ]] || die "$package has no test that matches '${options[*]}'"
+    [[ " $* " != *' --list '* ]] || { say "$listed" && return; }
+    [[ $* == *-ignored* || $listed != "$("${run[@]}" --quiet -- --list --ignored "${options[@]}" | sed -n 's/: test$//p')" ]] ||
+        die "all tests that match '${options[*]}' are in the system tier; add --ignored to run them"
+    "${run[@]}" --quiet -- "${options[@]}"
+}
 
 # Most tests wait for daemons or the disk half of the time.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}
@@ -26,23 +56,24 @@ export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}
 export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
 
 need_cargo
+for argument in "$@"; do [[ $argument != @(-h|--help) ]] || { usage && exit; }; done
 if [[ ${1:-} == --only ]]; then
-    (($# >= 2)) || die 'usage: scripts/test.sh --only PACKAGE [FILTER]'
-    [[ $2 == kith ]] && package=kith || package=kith-${2#kith-}
-    # .cargo/node/Cargo.toml says why node is selected.
-    only=(cargo test --locked --no-fail-fast --package "$package" --package node --tests)
-    listed=$("${only[@]}" -- --list "${@:3}")
-    [[ $listed == *': test'* ]] || die "$package has no test that matches '${*:3}'"
-    "${only[@]}" --quiet -- "${@:3}"
+    (($# >= 2)) || die "--only needs a package: $(packages | xargs)"
+    test_package "${@:2}"
     exit
 fi
-for argument in "${@:-tests}"; do
+(($#)) || set -- tests
+for argument in "$@"; do
     case $argument in
     --quick) selected+=(tests) ;;
     --system) selected+=("${SYSTEM_STEPS[@]}") ;;
     --platforms) selected+=("${PLATFORM_STEPS[@]}") ;;
-    -*) die "there is no flag $argument here; the top of this script lists them" ;;
-    *) selected+=("$argument") ;;
+    --only) die '--only must come first, and cannot be combined with a tier or step' ;;
+    -*) die "there is no flag $argument; see --help" ;;
+    *)
+        is_among "$argument" "${STEPS[@]}" || die "there is no step '$argument' (a package needs --only), only: $(step_names)"
+        selected+=("$argument")
+        ;;
     esac
 done
 # An incremental build is slower the first time, and so are the simulators that it makes.
@@ -140,14 +171,22 @@ compiling_steps() {
 }
 simulating_steps() { step 'long simulations' long_simulations; }
 
-for_platforms=''
+for_windows=''
 for name in "${selected[@]}"; do
-    grep -qF "step '$name' " "$ROOT/scripts/test.sh" || die "there is no step '$name'"
-    [[ $name != @(macOS|Win*) ]] || for_platforms=1
+    case $name in
+    tests | tiers | 'long simulations') ;;
+    'cargo '* | macOS*) selected+=('rustup fmt' 'rustup clippy') ;;
+    Win*)
+        for_windows=1 selected+=('rustup clippy')
+        # Otherwise these steps are skipped if their tools are missing.
+        if can_install_packages; then selected+=('what tests need'); fi
+        ;;
+    *) selected+=('what tests need') ;;
+    esac
 done
-[[ ${selected[*]} == tests ]] || selected+=('what tests need' 'rustup fmt' 'rustup clippy')
+PATH=$PATH:/usr/sbin:/sbin # which only root has by default
 
-step 'what tests need' install_needs "$for_platforms"
+step 'what tests need' install_needs "$for_windows"
 for component in fmt clippy; do
     cargo "$component" --version >/dev/null 2>&1 || step "rustup $component" \
         rustup component add "${component/fmt/rustfmt}"
@@ -170,7 +209,6 @@ beside 'Wine smoke test' simulating_steps
 step 'Wine unit tests' test_under_wine
 step 'Wine smoke test' smoke_test_under_wine
 await_background
-# These run before a release, and are in no tier.
 RUSTDOCFLAGS='-D warnings' step 'cargo doc' cargo_without_c "$HOST" doc --no-deps --document-private-items
 step 'macOS program' check_macos
 summary

@@ -5,7 +5,8 @@ use std::process::Command;
 
 use crate::common::{Done, wait_until};
 
-/// Runs one shell line as the step `behind` in the background, and another as the step `front`. Both run in `dir`.
+/// Runs one shell line as the step `behind` in the background, and another as the step `front`.
+/// Both run in `dir`.
 fn run_steps(dir: &Path, behind: &str, front: &str) -> Done {
     let script = r#"set -euo pipefail
         source "$0/lib.sh" && source "$0/steps.sh"
