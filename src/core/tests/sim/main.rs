@@ -1,6 +1,6 @@
 //! Many cores in virtual time in a seeded network. The names of the tests are the laws of the mesh.
 //!
-//! A law has 200 seeds; `../seeds.rs` says which of them run.
+//! A law has 200 seeds; `../seeds` says which of them run.
 
 mod callback;
 mod carried;
@@ -19,7 +19,7 @@ mod queries;
 mod resting;
 mod routing;
 mod run;
-#[path = "../seeds.rs"]
+#[path = "../seeds/mod.rs"]
 mod seeds;
 mod services;
 mod shouting;

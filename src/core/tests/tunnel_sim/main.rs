@@ -1,12 +1,12 @@
 //! Simulates forwarded connections between two nodes in virtual time. The forwarders, tunnels, multiplexers and wire
 //! format are the real ones. Links break and replace each other, and each node learns of that at its own moment.
 //!
-//! A test has 200 seeds; `../seeds.rs` says which of them run.
+//! A test has 200 seeds; `../seeds` says which of them run.
 
 mod end;
 mod link;
 mod node;
-#[path = "../seeds.rs"]
+#[path = "../seeds/mod.rs"]
 mod seeds;
 mod world;
 

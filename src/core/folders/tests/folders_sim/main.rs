@@ -3,7 +3,7 @@
 //!
 //! `world` drives the cores, `store` models the disk, `people` and `accidents` act, and `laws` judges by the `ledger`.
 //!
-//! A test has 100 seeds, or fewer with replicas; `src/core/tests/seeds.rs` says which of them run.
+//! A test has 100 seeds, or fewer with replicas; `src/core/tests/seeds` says which of them run.
 //! `KITH_SIM_TRACE=1` prints every event.
 
 mod accidents;
@@ -13,7 +13,7 @@ mod people;
 mod replica;
 mod replica_storms;
 mod scenarios;
-#[path = "../../../tests/seeds.rs"]
+#[path = "../../../tests/seeds/mod.rs"]
 mod seeds;
 mod store;
 mod storm;

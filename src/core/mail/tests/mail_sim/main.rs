@@ -1,11 +1,11 @@
 //! Couriers in virtual time. The seeded network loses and delays packets and breaks links, nodes crash, and
 //! clocks are wrong. The laws that hold at each step are in `world/laws.rs`, which the courier's own tests use as well.
 //!
-//! A test has 200 seeds; `src/core/tests/seeds.rs` says which of them run. `KITH_SIM_TRACE=1`
+//! A test has 200 seeds; `src/core/tests/seeds` says which of them run. `KITH_SIM_TRACE=1`
 //! prints every event.
 
 mod household;
-#[path = "../../../tests/seeds.rs"]
+#[path = "../../../tests/seeds/mod.rs"]
 mod seeds;
 mod storm;
 #[path = "../../courier/tests/world/mod.rs"]
