@@ -120,25 +120,30 @@ fn none(wrong: Vec<String>) {
     assert!(wrong.is_empty(), "\n{}\n", wrong.join("\n"));
 }
 
-/// Cargo keeps the packages in order. These modules must not use all that their package can.
-const MUST_NOT_KNOW: [(&str, &[&str]); 6] = [
-    ("wire", &["wiring"]),
-    ("logs", &["settings", "mesh", "text", "os"]),
-    ("alarms", &["actors", "hooks", "net", "store", "settings"]),
-    ("hooks", &["actors", "net", "store"]),
-    ("link", &["daemon", "cli", "api", "actors", "settings"]),
-    ("cli", &["daemon", "alarms", "logs", "folders"]),
+/// Cargo keeps the packages in order. These rooms share a package, and may use only some others.
+const MAY_KNOW: [(&str, &str); 7] = [
+    ("wire", "mesh pieces mail streams folders members"),
+    ("logs", ""),
+    ("alarms", ""),
+    ("hooks", "os mesh text settings alarms wire"),
+    ("link", "os store net text pieces"),
+    (
+        "cli",
+        "api settings store mesh pieces mail text actors streams os members net wire hooks link \
+         backoff",
+    ),
+    ("daemon", "actors api cli logs mail mesh net alarms settings store text wire os members"),
 ];
 
 #[test]
 fn knowledge_flows_in_one_direction() {
     let mut wrong = Vec::new();
-    for (room, unknown) in MUST_NOT_KNOW {
+    for (room, may) in MAY_KNOW {
         let own = Vec::from_iter(product().into_iter().filter(|source| source.room() == room));
         assert!(!own.is_empty(), "there is no {room}");
         for source in own {
             for (line, named) in rooms_named(&source) {
-                if unknown.contains(&named.as_str()) {
+                if named != room && !says(may, &named) {
                     wrong.push(format!(
                         "{}:{line}: {room} must not know {named}; let the caller hand in what is needed, or \
                          move the common part to a room below both",
@@ -561,6 +566,15 @@ fn the_help_uses_standard_terms() {
         }
     }
     none(wrong);
+}
+
+#[test]
+fn nobody_knows_the_daemon_but_main() {
+    let knows =
+        |s: &Source| s.lines.iter().any(|l| says(l, "crate::daemon") || says(l, "kith::daemon"));
+    let who =
+        product().into_iter().filter(|s| knows(s) && s.room() != "main" && s.room() != "daemon");
+    none(who.map(|s| format!("{}: only main puts a daemon together", s.path)).collect());
 }
 
 /// Tests the checks themselves.
