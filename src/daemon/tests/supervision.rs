@@ -49,6 +49,10 @@ impl Daemon {
         ] {
             line.extend(["-s".into(), set]);
         }
+        // All tests share one log, which the test runner cannot capture.
+        if std::env::var_os("RUST_LOG").is_none() {
+            crate::logs::redirect(std::io::sink());
+        }
         for set in sets {
             line.extend(["-s".into(), set.to_string()]);
         }

@@ -265,8 +265,9 @@ mod tests {
     use super::*;
 
     fn logs(levels: &str) -> Logs {
+        let nowhere = Writer::to(std::io::sink()).expect("a thread");
         Logs {
-            printer: RwLock::new(printer(levels, Format::Text, None)),
+            printer: RwLock::new(printer(levels, Format::Text, Some(nowhere))),
             writer: None,
             kept: Mutex::new(0),
             lines: watch::Sender::default(),
