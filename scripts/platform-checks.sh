@@ -20,7 +20,7 @@ cargo_for_macos() ( # COMMAND ARGUMENT...
 # Only kith-os has code of its own for macOS.
 lint_macos() { cargo_for_macos clippy --package kith-os --all-targets; }
 
-check_macos() { cargo_for_macos check --package kith; }
+check_macos() { cargo_for_macos clippy --package kith; }
 
 need_windows_tools() {
     need_packages "${MINGW_NEEDS[@]}"
