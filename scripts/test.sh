@@ -26,14 +26,21 @@ usage: scripts/test.sh               what cargo test runs; needs only Rust and a
        scripts/test.sh --platforms   macOS and Windows; after --system in one command, it takes less time
        scripts/test.sh STEP...       only these steps
 
-packages: $(packages | xargs)
-steps: $(step_names)
+steps of the default tier: 'tests'
+steps of --system: ${SYSTEM_STEPS[*]@Q}
+steps of --platforms: ${PLATFORM_STEPS[*]@Q}
+steps before a release: ${RELEASE_STEPS[*]@Q}
+
+packages:
+$(package_directories | while read -r name path; do printf '  %-9s %s\n' "$name" "$(realpath --relative-to=. "$path")"; done)
 END
 }
 
-packages() { cargo tree --locked --workspace --depth 0 --prefix none | sed -nE 's/^(kith-([a-z]+)|(kith)) .*/\2\3/p'; }
+package_directories() {
+    cargo tree --locked --workspace --depth 0 --prefix none | sed -nE 's/^(kith-([a-z]+)|(kith)) [^ ]+ \((.*)\)$/\2\3 \4/p'
+}
 
-step_names() { printf "'%s' " "${STEPS[@]}"; }
+packages() { package_directories | cut -d' ' -f1; }
 
 test_package() { # PACKAGE [FILTER] [OPTION...]
     local name=${1#kith-} package=kith options=() option listed
@@ -43,11 +50,11 @@ test_package() { # PACKAGE [FILTER] [OPTION...]
     # .cargo/node/Cargo.toml says why node is selected.
     local run=(cargo test --locked --no-fail-fast --package "$package" --package node --tests)
     listed=$("${run[@]}" -- --list "${options[@]}" | sed -n 's/: test$//p')
-    [[ -n $listed ]] || die "$package has no test that matches '${options[*]}'"
+    [[ -n $listed ]] || die "$package has no test that '${options[*]}' selects"
     [[ " $* " != *' --list '* ]] || { say "$listed" && return; }
     [[ $* == *-ignored* || $listed != "$("${run[@]}" --quiet -- --list --ignored "${options[@]}" | sed -n 's/: test$//p')" ]] ||
         die "all tests that match '${options[*]}' are in the system tier; add --ignored to run them"
-    "${run[@]}" --quiet -- "${options[@]}"
+    "${run[@]}" --quiet -- "${options[@]}" || die "to run one test again: scripts/test.sh --only $name TEST"
 }
 
 # Most tests wait for daemons or the disk half of the time.
@@ -69,9 +76,11 @@ for argument in "$@"; do
     --system) selected+=("${SYSTEM_STEPS[@]}") ;;
     --platforms) selected+=("${PLATFORM_STEPS[@]}") ;;
     --only) die '--only must come first, and cannot be combined with a tier or step' ;;
+    --list | --nocapture | --ignored) die "$argument must follow --only PACKAGE" ;;
     -*) die "there is no flag $argument; see --help" ;;
     *)
-        is_among "$argument" "${STEPS[@]}" || die "there is no step '$argument' (a package needs --only), only: $(step_names)"
+        is_among "$argument" "${STEPS[@]}" ||
+            die "there is no step '$argument'. A package needs --only, and a step with a space needs quotes: ${STEPS[*]@Q}"
         selected+=("$argument")
         ;;
     esac
