@@ -7,13 +7,14 @@ use std::borrow::Cow;
 use std::fs;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io::{self, ErrorKind};
+use std::ops::Deref;
 use std::path::Path;
 
 use crate::access::Access;
 use crate::space::Space;
 use crate::sync::{Batch, Disk, sync_dir};
 use crate::sys::fs::{access, dir as sys, meta, volume};
-use crate::{Faults, File, Meta, Op, Open, Quirk, is_refused, name, unless_gone};
+use crate::{Call, Faults, File, Meta, Op, Open, Quirk, is_refused, name, unless_gone};
 
 /// What can be expected of a file system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +34,20 @@ pub struct Dir {
     faults: Faults,
 }
 
+/// The name for an operation, which counts as under way while this lives.
+struct Operand<'a> {
+    name: Cow<'a, [u8]>,
+    _call: Option<Call<'a>>,
+}
+
+impl Deref for Operand<'_> {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        &self.name
+    }
+}
+
 impl From<Dir> for File {
     /// For setting the attributes of a directory.
     fn from(dir: Dir) -> File {
@@ -43,7 +58,7 @@ impl From<Dir> for File {
 impl Dir {
     /// Opens a directory that the user has named. This is the only operation that follows symbolic links.
     pub fn open(path: &Path, faults: &Faults) -> io::Result<Dir> {
-        faults.check(Op::Open)?;
+        let _call = faults.begin(Op::Open)?;
         Ok(Dir { handle: sys::open(path, true)?, faults: faults.clone() })
     }
 
@@ -58,7 +73,7 @@ impl Dir {
     }
 
     /// Checks a name that is looked up. No file has a name that this system cannot hold.
-    fn check_existing<'a>(&self, op: Op, name: &'a [u8]) -> io::Result<Cow<'a, [u8]>> {
+    fn check_existing<'a>(&'a self, op: Op, name: &'a [u8]) -> io::Result<Operand<'a>> {
         match name::check(name) {
             Err(why) if name::is_single(name) => Err(io::Error::new(ErrorKind::NotFound, why)),
             _ => self.check_new(op, name),
@@ -66,19 +81,19 @@ impl Dir {
     }
 
     /// Checks a name that is created, and that the operation is not to fail. Returns the name to use.
-    fn check_new<'a>(&self, op: Op, name: &'a [u8]) -> io::Result<Cow<'a, [u8]>> {
+    fn check_new<'a>(&'a self, op: Op, name: &'a [u8]) -> io::Result<Operand<'a>> {
         if !name::is_single(name) {
             return Err(io::Error::new(ErrorKind::InvalidInput, "not a file name"));
         }
         name::check(name)?;
-        self.faults.check(op)?;
+        let _call = self.faults.begin(op)?;
         if self.faults.has(Quirk::IgnoresCase) && meta::at(&self.handle, name).is_err() {
             let listed = sys::list(&self.handle, usize::MAX)?;
             if let Some(twin) = listed.into_iter().find(|other| other.eq_ignore_ascii_case(name)) {
-                return Ok(twin.into());
+                return Ok(Operand { name: twin.into(), _call });
             }
         }
-        Ok(name.into())
+        Ok(Operand { name: name.into(), _call })
     }
 
     /// The faults of a file in this directory.
@@ -132,13 +147,13 @@ impl Dir {
     }
 
     fn list_at_most(&self, most: usize) -> io::Result<Vec<Vec<u8>>> {
-        self.faults.check(Op::List)?;
+        let _call = self.faults.begin(Op::List)?;
         sys::list(&self.handle, most)
     }
 
     /// The metadata of this directory.
     pub fn meta(&self) -> io::Result<Meta> {
-        self.faults.check(Op::Stat)?;
+        let _call = self.faults.begin(Op::Stat)?;
         Meta::of_file(&self.handle).map(|meta| self.faults.distort(meta))
     }
 
@@ -243,49 +258,49 @@ impl Dir {
 
     /// The permissions of a new file in this directory.
     pub fn access_for_new(&self) -> io::Result<Access> {
-        self.faults.check(Op::Stat)?;
+        let _call = self.faults.begin(Op::Stat)?;
         access::Access::below(&self.handle).map(Access)
     }
 
     /// Syncs the names in this directory.
     pub fn sync(&self) -> io::Result<()> {
-        self.faults.check(Op::Sync)?;
+        let _call = self.faults.begin(Op::Sync)?;
         sync_dir(&self.handle)
     }
 
     /// As [`Dir::sync`], as part of a batch.
     pub fn sync_in(&self, batch: &mut Batch) -> io::Result<()> {
-        self.faults.check(Op::Sync)?;
+        let _call = self.faults.begin(Op::Sync)?;
         batch.add(&self.handle, sync_dir)
     }
 
     /// Syncs the whole file system. Returns false, and does nothing, if that would not report lost writes.
     pub fn sync_file_system(&self) -> io::Result<bool> {
-        self.faults.check(Op::Sync)?;
+        let _call = self.faults.begin(Op::Sync)?;
         Disk::of_open(&self.handle).map_or(Ok(false), |disk| disk.sync().map(|()| true))
     }
 
     /// The size and free space of the file system.
     pub fn space(&self) -> io::Result<Space> {
-        self.faults.check(Op::Stat)?;
+        let _call = self.faults.begin(Op::Stat)?;
         volume::space(&self.handle)
     }
 
     /// How many more files the file system can hold. Some, such as Btrfs and NTFS, always say 0.
     pub fn free_inodes(&self) -> io::Result<u64> {
-        self.faults.check(Op::Stat)?;
+        let _call = self.faults.begin(Op::Stat)?;
         volume::free_inodes(&self.handle)
     }
 
     /// What the system calls the type of file system, for people to read.
     pub fn file_system_name(&self) -> io::Result<String> {
-        self.faults.check(Op::Stat)?;
+        let _call = self.faults.begin(Op::Stat)?;
         volume::type_name(&self.handle)
     }
 
     /// The kind of file system.
     pub fn file_system(&self) -> io::Result<FileSystem> {
-        self.faults.check(Op::Stat)?;
+        let _call = self.faults.begin(Op::Stat)?;
         self.faults.file_system().map_or_else(|| volume::file_system(&self.handle), Ok)
     }
 }

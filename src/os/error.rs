@@ -33,6 +33,11 @@ pub fn is_refused(error: &io::Error) -> bool {
     is_unsupported(error) || has_code(error, &[sys::DENIED, sys::INVALID])
 }
 
+/// Whether the disk, or this user's quota on it, is full.
+pub fn is_full(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
+}
+
 /// Whether the system rejects a file name.
 pub fn is_bad_name(error: &io::Error) -> bool {
     error.kind() == ErrorKind::InvalidFilename

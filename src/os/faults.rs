@@ -1,10 +1,15 @@
-//! Makes file-system operations fail or behave as on another disk, for tests.
+//! Makes file-system operations fail or behave as on another disk, for tests. Every operation
+//! passes here, so this is also where an [`Activity`] counts them.
 
 use std::fmt;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
-use crate::{FileSystem, Meta, Quirk};
+use crate::{Activity, Call, FileSystem, Meta, Quirk};
+
+/// How often an operation that a test has hung checks whether it may go on.
+const HANG_POLL: Duration = Duration::from_millis(50);
 
 /// A kind of file-system operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,6 +41,7 @@ pub enum Op {
 pub struct Faults {
     fails: Option<Arc<dyn Fn(Op) -> bool + Send + Sync>>,
     quirks: &'static [Quirk],
+    activity: Option<Arc<Activity>>,
     /// For [`Quirk::IdsFollowNames`]: a hash of where a file was opened.
     pub(crate) location: u64,
 }
@@ -57,9 +63,14 @@ impl Faults {
         Faults { quirks, ..Faults::default() }
     }
 
+    /// The same faults, with all operations counted.
+    pub fn counted_in(&self, activity: Arc<Activity>) -> Faults {
+        Faults { activity: Some(activity), ..self.clone() }
+    }
+
     /// In a debug build, the faults in the file that `KITH_TEST_FAULTS` names: how many of a thousand operations fail,
     /// optionally followed by the kinds, as in `20 rename sync`. `KITH_TEST_DISK` names a [`Quirk::profile`]. A release
-    /// build has neither.
+    /// build has neither. While the file has the word `hang`, all operations block.
     pub fn from_environment() -> Faults {
         let variable = |name: &str| std::env::var_os(name).filter(|_| cfg!(debug_assertions));
         let profile = variable("KITH_TEST_DISK").map(|name| {
@@ -72,7 +83,13 @@ impl Faults {
     fn from_file(file: std::ffi::OsString) -> Faults {
         use std::hash::{BuildHasher, RandomState};
         Faults::when(move |op| {
-            let text = std::fs::read_to_string(&file).unwrap_or_default();
+            let text = loop {
+                let text = std::fs::read_to_string(&file).unwrap_or_default();
+                if !text.split_whitespace().any(|word| word == "hang") {
+                    break text;
+                }
+                std::thread::park_timeout(HANG_POLL);
+            };
             let mut words = text.split_whitespace();
             let rate: u64 = words.next().and_then(|rate| rate.parse().ok()).unwrap_or(0);
             let name = format!("{op:?}");
@@ -96,10 +113,12 @@ impl Faults {
         self.quirks.iter().fold(meta, |meta, quirk| quirk.distort(meta, self.location))
     }
 
-    pub(crate) fn check(&self, op: Op) -> io::Result<()> {
+    /// Begins an operation, unless it is to fail. The result must be kept until it has ended.
+    pub(crate) fn begin(&self, op: Op) -> io::Result<Option<Call<'_>>> {
+        let call = self.activity.as_ref().map(|activity| activity.begin(op));
         match &self.fails {
             Some(fails) if fails(op) => Err(crate::sys::fs::error::disk_failure()),
-            _ => Ok(()),
+            _ => Ok(call),
         }
     }
 }

@@ -72,13 +72,13 @@ impl File {
 
     /// Its metadata.
     pub fn meta(&self) -> io::Result<Meta> {
-        self.faults.check(Op::Stat)?;
+        let _call = self.faults.begin(Op::Stat)?;
         Meta::of_file(&self.fd).map(|meta| self.faults.distort(meta))
     }
 
     /// Fills the buffer from this offset on.
     pub fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        self.faults.check(Op::Read)?;
+        let _call = self.faults.begin(Op::Read)?;
         sys::read_at(&self.fd, buffer, offset)
     }
 
@@ -91,7 +91,7 @@ impl File {
 
     /// Reads a file that was just opened, up to `most` bytes.
     pub fn read_at_most(&self, most: usize) -> io::Result<Vec<u8>> {
-        self.faults.check(Op::Read)?;
+        let _call = self.faults.begin(Op::Read)?;
         let mut bytes = Vec::new();
         (&self.fd).take(most as u64).read_to_end(&mut bytes)?;
         Ok(bytes)
@@ -99,13 +99,13 @@ impl File {
 
     /// Writes all bytes at this offset.
     pub fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.faults.check(Op::Write)?;
+        let _call = self.faults.begin(Op::Write)?;
         sys::write_at(&self.fd, bytes, offset)
     }
 
     /// Cuts the file, or extends it with a hole.
     pub fn set_len(&self, bytes: u64) -> io::Result<()> {
-        self.faults.check(Op::Write)?;
+        let _call = self.faults.begin(Op::Write)?;
         sys::set_len(&self.fd, bytes)
     }
 
@@ -171,7 +171,7 @@ impl File {
     /// Lets an empty file share the disk blocks of this one, until either is written to. Returns false if the file system
     /// cannot do that; the copy then stays empty.
     pub fn reflink_to(&self, copy: &File) -> io::Result<bool> {
-        self.faults.check(Op::Write)?;
+        let _call = self.faults.begin(Op::Write)?;
         cache::reflink(&self.fd, &copy.fd)
     }
 
@@ -184,25 +184,25 @@ impl File {
 
     /// Syncs the content. After an error, reads return what is on the disk.
     pub fn sync(&self) -> io::Result<()> {
-        self.faults.check(Op::Sync)?;
+        let _call = self.faults.begin(Op::Sync)?;
         sync_data(&self.fd)
     }
 
     /// As [`File::sync`], as part of a batch.
     pub fn sync_in(&self, batch: &mut Batch) -> io::Result<()> {
-        self.faults.check(Op::Sync)?;
+        let _call = self.faults.begin(Op::Sync)?;
         batch.add(&self.fd, sync_data)
     }
 
     /// As [`File::sync`], while other threads may write. After an error, stop them and call [`File::drop_cached`].
     pub fn sync_concurrently(&self) -> io::Result<()> {
-        self.faults.check(Op::Sync)?;
+        let _call = self.faults.begin(Op::Sync)?;
         sys::sync_data(&self.fd)
     }
 
     /// Syncs the content and the metadata.
     pub fn sync_all(&self) -> io::Result<()> {
-        self.faults.check(Op::Sync)?;
+        let _call = self.faults.begin(Op::Sync)?;
         sys::sync_all(&self.fd)
     }
 
@@ -213,25 +213,25 @@ impl File {
 
     /// Its owner, group and permissions.
     pub fn access(&self) -> io::Result<Access> {
-        self.faults.check(Op::Stat)?;
+        let _call = self.faults.begin(Op::Stat)?;
         access::Access::of(&self.fd).map(Access)
     }
 
     /// Gives the file the group of `access`, and its owner if possible. Returns whether it has that group now.
     pub fn take_group(&self, access: &Access) -> io::Result<bool> {
-        self.faults.check(Op::Attributes)?;
+        let _call = self.faults.begin(Op::Attributes)?;
         access.0.give_group(&self.fd)
     }
 
     /// Gives the file these permissions, as far as the disk keeps any.
     pub fn set_access(&self, access: &Access, executable: bool) -> io::Result<()> {
-        self.faults.check(Op::Attributes)?;
+        let _call = self.faults.begin(Op::Attributes)?;
         access.0.give(&self.fd, executable)
     }
 
     /// Changes only whether the file may be run, as far as the disk keeps that.
     pub fn set_executable(&self, executable: bool) -> io::Result<()> {
-        self.faults.check(Op::Attributes)?;
+        let _call = self.faults.begin(Op::Attributes)?;
         access::set_executable(&self.fd, executable)
     }
 
@@ -247,31 +247,31 @@ impl File {
 
     /// Sets the permission bits. Windows only keeps whether the owner may write to a file.
     pub fn set_mode(&self, mode: u32) -> io::Result<()> {
-        self.faults.check(Op::Attributes)?;
+        let _call = self.faults.begin(Op::Attributes)?;
         access::set_mode(&self.fd, mode)
     }
 
     /// Gives the file the owner and group of another one, on systems that have these in [`Meta`].
     pub fn set_owner(&self, like: &Meta) -> io::Result<()> {
-        self.faults.check(Op::Attributes)?;
+        let _call = self.faults.begin(Op::Attributes)?;
         access::set_owner(&self.fd, like)
     }
 
     /// Sets the time of the last write, in Unix nanoseconds.
     pub fn set_modified(&self, modified_ns: i64) -> io::Result<()> {
-        self.faults.check(Op::Attributes)?;
+        let _call = self.faults.begin(Op::Attributes)?;
         sys::set_modified(&self.fd, modified_ns)
     }
 
     /// Attaches a value to the file, as an extended attribute or an alternate data stream.
     pub fn set_attribute(&self, name: &str, value: &[u8]) -> io::Result<()> {
-        self.faults.check(Op::Attributes)?;
+        let _call = self.faults.begin(Op::Attributes)?;
         sys::set_attribute(&self.fd, name, value)
     }
 
     /// Reads an attached value into a buffer, and returns its length.
     pub fn attribute(&self, name: &str, buffer: &mut [u8]) -> io::Result<usize> {
-        self.faults.check(Op::Read)?;
+        let _call = self.faults.begin(Op::Read)?;
         sys::attribute(&self.fd, name, buffer)
     }
 }

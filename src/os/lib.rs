@@ -34,6 +34,7 @@ mod unix;
 
 // Files and directories.
 pub mod access;
+mod activity;
 mod dir;
 mod error;
 mod faults;
@@ -74,9 +75,10 @@ pub mod testing;
 pub mod timeout;
 pub mod usage;
 
+pub use self::activity::{Activity, Call};
 pub use self::dir::{Dir, FileSystem};
 pub use self::error::{
-    is_bad_name, is_gone, is_link, is_refused, is_unreachable, is_unsupported, unless_gone,
+    is_bad_name, is_full, is_gone, is_link, is_refused, is_unreachable, is_unsupported, unless_gone,
 };
 pub use self::faults::{Faults, Op};
 pub use self::file::{File, Open};
