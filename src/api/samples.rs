@@ -14,6 +14,7 @@ use crate::folders::replica::host::HostState;
 use crate::folders::replica::protocol::ReplicaSummary;
 use crate::folders::replica::status::ReplicaStatus;
 use crate::folders::restore::FileVersion;
+use crate::folders::safety::{Backup, Safety};
 use crate::folders::status::{MemberStatus, Presence};
 use crate::folders::ticket::FolderTicket;
 use crate::folders::{FolderId, FolderKey, FolderRow};
@@ -92,6 +93,8 @@ pub fn status() -> Status {
         joined: true,
         health: Health::Ok,
         problems: vec![],
+        problem_list: vec![],
+        unknown_devices: 0,
         clock: None,
         counters: Default::default(),
         router: None,
@@ -413,6 +416,7 @@ pub fn folder() -> ShownFolder {
         totals: Totals { files: 1_204, bytes: 310 << 20, conflicts: 1 },
         with: vec![id(2)],
         members: vec![bob],
+        safety: Safety { copies: 2, ..Safety::default() },
         ..FolderRow::unread(ticket.key.id(), false)
     };
     ShownFolder {
@@ -533,6 +537,13 @@ pub fn add_replica(shown: &mut ShownFolder) {
         needs_code: false,
         troubles: Vec::new(),
     });
+    let since_ms = 1_800_000_000_000;
+    shown.row.safety.copies += 1;
+    shown.row.safety.backups.push(Backup {
+        replica: id(3),
+        confirmed_ms: Some(since_ms),
+        since_ms,
+    });
     shown.row.members.push(MemberStatus {
         id: id(3),
         writer: false,
@@ -557,6 +568,7 @@ pub fn hosted_replica(directory: Option<&str>) -> ShownReplica {
         hosted: serde_json::from_value(hosted).expect("all fields"),
         condition: directory.map(|_| Ok(replica_summary())),
         report: Default::default(),
+        is_full: false,
     };
     ShownReplica { row, is_shared: true, from_removed: false }
 }

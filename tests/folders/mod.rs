@@ -11,10 +11,11 @@ mod efficiency;
 mod life;
 mod liveness;
 mod machine;
-mod mounts;
+pub mod mounts;
 mod platforms;
 mod privacy;
 mod replicas;
+mod safety;
 mod sharing;
 mod status;
 

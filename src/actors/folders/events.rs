@@ -1,6 +1,8 @@
-//! Emits the events of folders for hooks. The folders are checked only after something has happened in the core.
+//! Emits the events of folders for hooks. The folders are checked only after something has happened
+//! in the core, and while their disks are at work.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::{Discriminant, discriminant};
 
 use actix::{ActorFutureExt, AsyncContext, Context, fut};
 
@@ -9,10 +11,12 @@ use crate::folders::event::{Apply, Event as CoreEvent};
 use crate::folders::index::FolderPath;
 use crate::folders::problem::FolderProblem;
 use crate::folders::sharing::OfferRow;
+use crate::folders::stall::StallWatch;
 use crate::folders::status::Stop;
 use crate::folders::{FolderId, FolderRow, is_conflict, winner_of};
 use crate::hooks::folders::{FolderTracker, Problem, QUIET};
 use crate::hooks::{Event, FolderRef};
+use crate::store::folders::Folder;
 use crate::text::tame;
 
 /// Maximum width of a problem in the log.
@@ -27,7 +31,16 @@ pub(super) struct Events {
     /// The waiting offers that are not new, each with its number.
     offers: BTreeSet<(FolderId, u64)>,
     check_planned: bool,
+    /// The kinds of each folder's problems at the last check.
+    problems: BTreeMap<FolderId, Vec<ProblemKind>>,
+    /// The reads and the writes on each folder's disk.
+    disks: BTreeMap<FolderId, [StallWatch; 2]>,
+    /// Number of scans under way.
+    pub scans: usize,
 }
+
+/// The variant of a problem, and its reason, which tells a replica's open offer from a fault.
+type ProblemKind = (Discriminant<FolderProblem>, Option<&'static str>);
 
 enum Special {
     /// A file is written outside the folder.
@@ -111,23 +124,51 @@ impl Folders {
         }
     }
 
+    /// The status of a folder: its row among those of the core, and what only the actor knows.
+    pub(super) fn row_of(&self, folder: &Folder, rows: &[FolderRow]) -> FolderRow {
+        let id = folder.key.id();
+        let row = rows.iter().find(|row| row.folder == id).cloned();
+        let mut row = row.unwrap_or_else(|| FolderRow::unread(id, folder.receive_only));
+        row.stopped = self.unreadable.get(&id).cloned().map(Stop::Disk).or(row.stopped);
+        row.stalled = self.events.disks.get(&id).into_iter().flatten().any(StallWatch::is_stalled);
+        row
+    }
+
+    /// Samples the calls on a folder's disk, without making any.
+    fn watch_disk(&mut self, id: FolderId, ctx: &mut Context<Self>) {
+        let now = self.now();
+        let samples = self.store.activity(&id);
+        for (watch, ended) in self.events.disks.entry(id).or_default().iter_mut().zip(samples) {
+            watch.sample(ended, now);
+        }
+        // Work that is between two calls may hang in the next one, and then causes no event.
+        if samples.iter().any(Option::is_some)
+            || self.events.scans > 0
+            || self.writing.contains(&id)
+        {
+            self.plan_check(ctx);
+        }
+    }
+
     fn check(&mut self, ctx: &mut Context<Self>) {
         self.events.check_planned = false;
         let now = self.now();
         let hooks = self.ports.hooks.clone();
         let rows = self.core.rows(now);
         let mut old = std::mem::take(&mut self.events.trackers);
+        let known = std::mem::take(&mut self.events.problems);
         for stored in self.store.folders() {
             let id = stored.key.id();
-            let row = rows.iter().find(|row| row.folder == id).cloned();
-            let mut row = row.unwrap_or_else(|| FolderRow::unread(id, stored.receive_only));
-            row.stopped = self.unreadable.get(&id).cloned().map(Stop::Disk).or(row.stopped);
+            self.watch_disk(id, ctx);
+            let row = self.row_of(&stored, &rows);
             let folder = FolderRef { path: stored.root(), name: stored.name };
             let mut tracker = old.remove(&id).unwrap_or_default();
             if let Some(changes) = tracker.take_synced(now, row.scanned && row.wanted == 0) {
                 hooks.emit(Event::folder_synced(&folder, changes.count, changes.paths));
             }
             let problems = row.problems(self.store.save_error());
+            let kinds = problems.iter().map(|problem| (discriminant(problem), problem.reason()));
+            self.events.problems.insert(id, kinds.collect());
             for problem in tracker.new_problems(now, problems.iter().filter_map(lasting).collect())
             {
                 hooks.emit(Event::folder_problem(&folder, problem.reason, &problem.text));
@@ -137,7 +178,11 @@ impl Folders {
             }
             self.events.trackers.insert(id, tracker);
         }
-        let Events { trackers, special, .. } = &mut self.events;
+        if self.events.problems != known {
+            self.ports.alarms.recheck();
+        }
+        let Events { trackers, special, disks, .. } = &mut self.events;
+        disks.retain(|id, _| trackers.contains_key(id));
         special.retain(|(id, _), _| trackers.contains_key(id));
         self.check_offers();
     }

@@ -12,9 +12,9 @@ use super::super::messages::{
 use super::Folders;
 use super::commands::Caller;
 use crate::folders::event::Event;
-use crate::folders::status::{LogEntry, Stop};
+use crate::folders::status::LogEntry;
 use crate::folders::ticket::FolderTicket;
-use crate::folders::{FolderId, FolderKey, FolderRow};
+use crate::folders::{FolderId, FolderKey};
 use crate::mesh::access::FolderRole;
 use crate::mesh::{NodeId, peers};
 use crate::pieces::names::portable;
@@ -204,10 +204,8 @@ impl Handler<FoldersWanted> for Folders {
         let rows = self.core.rows(self.now());
         let shown = |folder: Folder| {
             let id = folder.key.id();
-            let row = rows.iter().find(|row| row.folder == id).cloned();
-            let mut row = row.unwrap_or_else(|| FolderRow::unread(id, folder.receive_only));
+            let mut row = self.row_of(&folder, &rows);
             row.scanning |= row.scanned && self.store.has_notices(&folder);
-            row.stopped = self.unreadable.get(&id).cloned().map(Stop::Disk).or(row.stopped);
             let options = self.store.options(&id);
             if options.history_max_bytes > 0 {
                 row.history.max_bytes = options.history_max_bytes;

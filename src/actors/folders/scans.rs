@@ -76,6 +76,7 @@ impl Folders {
         // index is read, because one lane does both.
         let mut batch = self.batches.remove(&folder).unwrap_or_default();
         self.opening.entry(folder).or_default();
+        self.plan_check(ctx);
         let pages = std::mem::take(&mut batch.pages);
         self.enqueue(folder, ctx, |batch| batch.pages = pages);
         self.save(folder, &mut batch, ctx);
@@ -142,7 +143,9 @@ impl Folders {
             });
             tell_slowly(&core, Tell::new(Event::Scanned { folder, scan, report }));
         };
-        workers.lane(folder.0).run(ctx, call, |_, (), _| {});
+        workers.lane(folder.0).run(ctx, call, |actor, (), _| actor.events.scans -= 1);
+        self.events.scans += 1;
+        self.plan_check(ctx);
     }
 
     /// The name of a folder, safe to print.

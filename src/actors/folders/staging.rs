@@ -16,7 +16,7 @@ use crate::folders::index::FolderPath;
 use crate::folders::layout::Part;
 use crate::net::buffers::Buffer;
 use crate::pieces::sha256::Method;
-use crate::store::folders::{FolderStore, Stored, UncheckedPart};
+use crate::store::folders::{FolderStore, Stored, UncheckedPart, write_error};
 
 /// Maximum number of small files that one call prepares.
 const PREPARED_AT_ONCE: usize = 64;
@@ -44,7 +44,7 @@ fn prepare_all(folder: FolderId, files: Vec<NewContent>, store: &FolderStore) ->
     let results = store.prepare(&folder, &files);
     Vec::from_iter(files.into_iter().zip(results).map(|((path, content), result)| match result {
         Ok(missing) => Event::Prepared { folder, path, content, missing },
-        Err(error) => Event::NotPrepared { folder, path, content, why: error.to_string() },
+        Err(error) => Event::NotPrepared { folder, path, content, why: write_error(&error) },
     }))
 }
 

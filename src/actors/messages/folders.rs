@@ -9,6 +9,7 @@ use actix::Message;
 
 use super::Refused;
 use crate::folders::filter::Ignoring;
+use crate::folders::problem::FolderProblem;
 use crate::folders::restore::{RestoreOptions, RestoreReport, Versions};
 use crate::folders::sharing::{self, Grant, ShareCommand, ShareError, SharePlan, ShareRow};
 use crate::folders::status::LogEntry;
@@ -227,6 +228,13 @@ pub struct ShownFolder {
     pub unsaved: Option<String>,
     /// The nodes to which it is offered, and those that are excluded from it.
     pub shares: Vec<ShareRow>,
+}
+
+impl ShownFolder {
+    /// All its problems, the gravest first.
+    pub fn problems(&self) -> Vec<FolderProblem> {
+        self.row.problems(self.unsaved.clone())
+    }
 }
 
 /// To the Folders actor: list the versions that lost a conflict in a folder, and its trash.

@@ -8,12 +8,13 @@ use utoipa::ToSchema;
 use super::control::{AskFolderPath, FolderResult, act};
 use super::list::described;
 use super::{Folder, FolderMember, LocalChange, PathAction, current, find, quantity};
-use crate::actors::messages::{FolderAction, FoldersWanted};
+use crate::actors::messages::{FolderAction, FoldersWanted, ShownFolder};
 use crate::api::common::answers::{Answer, answer, ask, on_disk};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::{Code, Failure};
 use crate::api::common::local_path::{absolute, expand_home};
 use crate::api::operation::operations;
+use crate::folders::FolderRow;
 use crate::folders::index::is_within;
 use crate::text::first_few;
 
@@ -77,7 +78,7 @@ async fn revert_folder(
 ) -> Answer<Reverted> {
     let what = format!("cannot revert {}", body.folder);
     let folder = match scanned(&context, &body.folder).await? {
-        Some(folder) => Ok(folder),
+        Some(shown) => Ok(described(shown, &context.view())),
         // A folder whose directory is missing cannot be scanned, but it can be reverted.
         None => find(&current(&context).await?, &expand_home(&body.folder)?).cloned(),
     };
@@ -116,28 +117,40 @@ async fn exclude_folder(
 ) -> Answer<Excluded> {
     let path = absolute(&body.path)?;
     let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
-    let mut folders =
-        rows.into_iter().map(|shown| (shown.row.scanned, described(shown, &context.view())));
-    let around = folders.find(|(_, folder)| path.starts_with(&folder.path));
+    let around = rows.into_iter().find(|shown| path.starts_with(&shown.path));
     let is_there = on_disk(move || path.symlink_metadata()).await.is_ok();
     // Afterwards the path no longer counts in any backlog.
     let before = match around {
         // A scan would publish the path's deletion, and waiting for the first one everything in it.
-        Some((is_read, folder)) if !(is_read && is_there) => Some(folder),
+        Some(shown) if !(shown.row.scanned && is_there) => Some(shown),
         _ => scanned(&context, &body.path).await?,
     };
     let done = act(&context, "exclude", &body.path, FolderAction::Exclude).await?;
+    let before = before.filter(|shown| !is_stuck(&shown.row, &done.inside));
+    let before = before.map(|shown| described(shown, &context.view()));
     let copies = before.map(|folder| copies(&folder, &done.inside)).unwrap_or_default();
     let result = done.into();
     answer(Excluded { result, copies })
 }
 
 /// Scans the folder that a text names. Returns its status; none if it cannot be scanned.
-async fn scanned(context: &ApiContext, text: &str) -> Result<Option<Folder>, Failure> {
+async fn scanned(context: &ApiContext, text: &str) -> Result<Option<ShownFolder>, Failure> {
     let scan = act(context, "scan", text, FolderAction::Rescan { verify: false }).await;
     let Ok(done) = scan else { return Ok(None) };
-    let root = done.path.display().to_string();
-    Ok(current(context).await?.into_iter().find(|folder| folder.path == root))
+    let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
+    Ok(rows.into_iter().find(|shown| shown.path == done.path))
+}
+
+/// Whether a member's change may be failing at a path because of what is there. A full disk says
+/// nothing about the files on it.
+fn is_stuck(row: &FolderRow, path: &str) -> bool {
+    let is_near = row.troubles.iter().any(|(other, _)| overlaps(other, path));
+    row.unfitting < row.failing.max(row.troubles.len())
+        && (is_near || row.failing > row.troubles.len())
+}
+
+fn overlaps(one: &str, other: &str) -> bool {
+    is_within(one, other) || is_within(other, one)
 }
 
 /// The members that have confirmed a copy of all synced files at a path in a folder.
@@ -150,11 +163,22 @@ fn copies(folder: &Folder, path: &str) -> Vec<FolderMember> {
         && folder.local_changes == 0
         && folder.holds.is_empty()
         && folder.busy.is_empty()
-        && folder.waiting.is_empty()
         && folder.left_out.is_empty()
-        && !private.any(|other| is_within(other, path) || is_within(path, other));
+        && !private.any(|other| overlaps(other, path));
     let complete = folder.members.iter().filter(|member| {
         published && member.backlog == Some(0) && !member.partial && member.differing == 0
     });
     complete.map(|member| FolderMember { id: member.id, label: member.label.clone() }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failing_change_concerns_only_its_own_path() {
+        let mut row = crate::api::samples::folder().row;
+        row.troubles.push(("a/b".into(), "it is open".into()));
+        assert_eq!(["a", "a/b", "c"].map(|path| is_stuck(&row, path)), [true, true, false]);
+    }
 }

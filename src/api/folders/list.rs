@@ -8,8 +8,8 @@ use super::offers::offers;
 use super::roster::OfferState;
 use super::shapes::{
     ChangesAfterRemoval, Folder, FolderAccess, FolderHistory, FolderHold, FolderMember,
-    FolderState, FolderStop, Folders, HoldCause, LocalChange, MassChangeAlert, MemberPresence,
-    MemberProgress, PathAction, PollingReason,
+    FolderSafety, FolderState, FolderStop, Folders, HoldCause, LocalChange, MassChangeAlert,
+    MemberPresence, MemberProgress, PathAction, PollingReason,
 };
 use crate::actors::messages::{FoldersWanted, ShownFolder};
 use crate::api::common::answers::{Answer, answer, ask};
@@ -19,6 +19,7 @@ use crate::api::operation::operations;
 use crate::api::shapes::{HexId, same_variants};
 use crate::folders::FolderRow;
 use crate::folders::problem::with_reason;
+use crate::folders::safety::Safety;
 use crate::folders::status::{
     Action, AfterRemoval, HistoryUsage, Hold, HoldReason, MassChange, MemberStatus, Polling,
     Presence, Stop,
@@ -54,10 +55,12 @@ pub(super) fn labelled(id: NodeId, view: &View) -> FolderMember {
     FolderMember { id: HexId(id), label: view.name(&id) }
 }
 
-/// The JSON shape of a folder.
+/// The JSON shape of a folder. Its first notices are [`ShownFolder::problems`], in that order.
 pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
+    let problems = shown.problems();
+    let open_offers = open_offers(&shown, view);
     let row = shown.row;
-    let problems = row.problems(shown.unsaved.clone());
+    let is_halted = row.paused || row.stopped.is_some();
     let waiting: Vec<String> = row.troubles.iter().map(with_reason).collect();
     let mut folder = Folder {
         name: shown.name,
@@ -79,7 +82,7 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
         paused: row.paused,
         scanning: row.scanning || !row.scanned,
         stopped: row.stopped.as_ref().map(FolderStop::from),
-        members: row.members.iter().map(|member| progress(member, row.paused, view)).collect(),
+        members: row.members.iter().map(|member| progress(member, is_halted, view)).collect(),
         local_changes: row.local.count as u64,
         local_paths: changes(row.local.paths),
         holds: row.holds.into_iter().map(FolderHold::from).collect(),
@@ -102,17 +105,24 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
             FolderRole::Excluded => Some(FolderAccess::Excluded),
         },
         notices: Vec::new(),
+        safety: Some(row.safety.into()),
+        open_offers,
     };
     folder.notices = notices(&folder, &problems);
-    let offers = shown.shares.iter().filter(|row| {
-        let state = row.share.and_then(|share| OfferState::of(share.state));
-        matches!(state, Some(OfferState::Queued | OfferState::Offered))
-    });
-    let invited: Vec<String> = offers.map(|row| view.name(&row.node)).collect();
-    if folder.members.is_empty() && !invited.is_empty() {
-        folder.notices.push(unanswered(&invited));
+    if folder.members.is_empty() {
+        folder.notices.extend(unanswered(&folder));
     }
     folder
+}
+
+/// The names of the devices that are offered a folder, and have neither answered nor joined.
+fn open_offers(shown: &ShownFolder, view: &View) -> Vec<String> {
+    let offers = shown.shares.iter().filter(|row| {
+        let state = row.share.and_then(|share| OfferState::of(share.state));
+        matches!(state, Some(OfferState::Queued | OfferState::Offered | OfferState::Full))
+            && shown.row.members.iter().all(|member| member.id != row.node)
+    });
+    offers.map(|row| view.name(&row.node)).collect()
 }
 
 fn changes(paths: Vec<(String, Action)>) -> Vec<LocalChange> {
@@ -137,11 +147,11 @@ fn state(row: &FolderRow) -> FolderState {
     }
 }
 
-fn progress(member: &MemberStatus, is_paused: bool, view: &View) -> MemberProgress {
+fn progress(member: &MemberStatus, is_halted: bool, view: &View) -> MemberProgress {
     let is_online = view.node(&member.id).is_some_and(|node| node.state.is_online());
     let presence = match member.presence {
-        // A paused folder hears from nobody, so only the graph knows who is reachable.
-        Presence::Offline if is_paused && is_online => MemberPresence::Connecting,
+        // A paused or stopped folder hears from nobody, so only the graph knows who is reachable.
+        Presence::Offline if is_halted && is_online => MemberPresence::Connecting,
         presence => presence.into(),
     };
     let FolderMember { id, label } = labelled(member.id, view);
@@ -174,6 +184,20 @@ impl From<&Stop> for FolderStop {
 }
 
 same_variants!(Action => PathAction: Added, Modified, Deleted);
+
+impl From<Safety> for FolderSafety {
+    fn from(safety: Safety) -> FolderSafety {
+        let Safety { copies, only_here, only_here_since_ms, only_here_paths, backups } = safety;
+        FolderSafety {
+            copies,
+            only_here,
+            only_here_since_ms,
+            only_here_paths,
+            has_backup: !backups.is_empty(),
+            backup_ms: backups.iter().filter_map(|backup| backup.confirmed_ms).max(),
+        }
+    }
+}
 
 impl From<Hold> for FolderHold {
     fn from(hold: Hold) -> FolderHold {

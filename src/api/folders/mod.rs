@@ -31,9 +31,7 @@ pub use history::{
     AskRestore, CLOCK_SLACK_MS, FolderChange, FolderLog, FolderVersions, LOG_LIMIT_MAX,
     PathVersion, RestoreFailure, Restored, VersionKind,
 };
-pub(super) use list::current;
-#[cfg(any(test, feature = "testing"))]
-pub(super) use list::described;
+pub(super) use list::{current, described};
 pub use lookup::{FolderLookupError, find};
 pub use membership::{AddedFolder, AskFolder, AskLeaveFolder, LeftFolder};
 pub use notices::{FixAction, FolderFix, FolderNotice, NoticeKind, restore_command};
@@ -52,8 +50,8 @@ pub use replicas::{
 pub use roster::{FolderParticipant, FolderParticipants, OfferState};
 pub use shapes::{
     ChangesAfterRemoval, Folder, FolderAccess, FolderHistory, FolderHold, FolderMember,
-    FolderState, FolderStop, Folders, HoldCause, LocalChange, MassChangeAlert, MemberPresence,
-    MemberProgress, PathAction, PollingReason,
+    FolderSafety, FolderState, FolderStop, Folders, HoldCause, LocalChange, MassChangeAlert,
+    MemberPresence, MemberProgress, PathAction, PollingReason,
 };
 pub use sharing::{AskShareFolder, AskUnshareFolder, FolderShared, ShareOutcome, SharedWith};
 pub use wait::{AskFolderWait, FolderWait, FolderWaited, WAIT_TIMEOUT_MS_MAX};

@@ -14,7 +14,7 @@ use crate::folders::problem::FolderProblem;
 use crate::folders::replica::protocol::{Denial, ReplicaError};
 use crate::folders::replica::status::ReplicaTrouble;
 use crate::folders::sharing::directory_name;
-use crate::folders::status::Stop;
+use crate::folders::status::{HoldReason, Stop};
 use crate::text::program::{KITH, PROGRAM};
 use crate::text::{ITEMS_NAMED, first_few, in_shell, quantity};
 
@@ -62,6 +62,12 @@ pub enum NoticeKind {
     Repaired,
     /// An encrypted replica needs attention, or has not accepted yet.
     Replica,
+    /// Files or directories cannot be read.
+    Unreadable,
+    /// The disk does not respond.
+    Stalled,
+    /// No consistent copy of a database can be taken.
+    Uncopyable,
     /// Clients use this kind for kinds that they do not know.
     #[serde(other)]
     Other,
@@ -76,6 +82,9 @@ pub struct FolderNotice {
     pub problem: bool,
     /// The message. Untrusted text until it is escaped.
     pub text: String,
+    /// The harmless first step in words, which comes before the fixes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub advice: Option<String>,
     /// What the user can do, the safest first.
     pub fixes: Vec<FolderFix>,
 }
@@ -96,6 +105,9 @@ pub struct FolderFix {
     /// For `restore`, whether it undoes the changes of removed devices.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub removed: bool,
+    /// Whether it deletes or overwrites data.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub destructive: bool,
 }
 
 /// The action of a remedy.
@@ -132,15 +144,21 @@ pub enum FixAction {
     Other,
 }
 
+impl FolderFix {
+    fn destructive(self) -> FolderFix {
+        FolderFix { destructive: true, ..self }
+    }
+}
+
 impl FolderNotice {
     fn info(kind: NoticeKind, text: String, fixes: Vec<FolderFix>) -> FolderNotice {
-        FolderNotice { kind, problem: false, text, fixes }
+        FolderNotice { kind, problem: false, text, advice: None, fixes }
     }
 
     /// The remedies in one line; empty if there are none.
     pub fn remedy(&self) -> String {
         let fixes = self.fixes.iter().map(|fix| format!("to {}: {}", fix.effect, fix.command));
-        fixes.collect::<Vec<_>>().join("; ")
+        self.advice.iter().cloned().chain(fixes).collect::<Vec<_>>().join("; ")
     }
 }
 
@@ -168,10 +186,16 @@ impl Folder {
         }
     }
 
-    /// The state to show for a member. A paused folder does not connect, so a reachable member is simply online.
+    /// Whether it is paused or has stopped.
+    fn is_halted(&self) -> bool {
+        self.paused || self.stopped.is_some()
+    }
+
+    /// The state to show for a member. A halted folder does not connect, so a reachable member is
+    /// simply online.
     pub fn presence_of(&self, member: &MemberProgress) -> MemberPresence {
         match member.presence {
-            MemberPresence::Connecting if self.paused => MemberPresence::Online,
+            MemberPresence::Connecting if self.is_halted() => MemberPresence::Online,
             presence => presence,
         }
     }
@@ -185,14 +209,6 @@ impl Folder {
     pub fn problems(&self) -> impl Iterator<Item = &FolderNotice> {
         self.notices.iter().filter(|notice| notice.problem)
     }
-
-    /// Each problem in one line, with the name of the folder and the remedies.
-    pub fn problem_summaries(&self) -> impl Iterator<Item = String> {
-        self.problems().map(|notice| {
-            let separator = if notice.fixes.is_empty() { "" } else { "; " };
-            format!("folder {}: {}{separator}{}", self.name, notice.text, notice.remedy())
-        })
-    }
 }
 
 /// All notices about a folder, problems first.
@@ -200,7 +216,8 @@ pub(super) fn notices(folder: &Folder, problems: &[FolderProblem]) -> Vec<Folder
     let mut all = Vec::from_iter(problems.iter().map(|problem| {
         let (kind, fixes) = remedies(folder, problem);
         let is_offer = matches!(problem, FolderProblem::Replica(_, trouble) if trouble.is_offer());
-        FolderNotice { kind, problem: !is_offer, text: problem.to_string(), fixes }
+        let advice = advice(problem).map(str::to_owned);
+        FolderNotice { kind, problem: !is_offer, text: problem.to_string(), advice, fixes }
     }));
     if folder.paused {
         let resume =
@@ -221,12 +238,33 @@ pub(super) fn notices(folder: &Folder, problems: &[FolderProblem]) -> Vec<Folder
         let fixes = vec![revert(folder, "discard local changes")];
         all.push(FolderNotice::info(NoticeKind::LocalChanges, text, fixes));
     }
-    // A paused folder gets no reports, so a missing one says nothing about a member.
-    let known = |member: &&MemberProgress| !folder.paused || member.backlog.is_some();
+    // A halted folder gets no reports, so a missing one says nothing about a member.
+    let known = |member: &&MemberProgress| !folder.is_halted() || member.backlog.is_some();
     let lags = folder.members.iter().filter(known).filter_map(|member| lag(folder, member));
     all.extend(lags.map(|text| FolderNotice::info(NoticeKind::Member, text, Vec::new())));
-    coverage(folder, &mut all);
+    coverage(folder, problems, &mut all);
     all
+}
+
+/// What to try first, if no command of kith does it.
+fn advice(problem: &FolderProblem) -> Option<&'static str> {
+    Some(match problem {
+        FolderProblem::Stopped(Stop::RootMissing) => "mount its disk; syncing resumes by itself",
+        FolderProblem::Held(holds, _)
+            if holds.iter().all(|hold| hold.reason == HoldReason::Unmounted) =>
+        {
+            "mount that file system; syncing resumes by itself"
+        }
+        FolderProblem::DiskFull(..) => "free some space on its disk; syncing resumes by itself",
+        FolderProblem::Unreadable(..) => {
+            "check the permissions and the disk, or ignore such paths in .kithignore"
+        }
+        FolderProblem::Stalled => "check its disk or network mount; syncing resumes by itself",
+        FolderProblem::Uncopyable(_) => {
+            "close the program that uses it; after a crash, open it once with that program"
+        }
+        _ => return None,
+    })
 }
 
 /// The kind of a problem, and its remedies.
@@ -264,12 +302,17 @@ fn remedies(folder: &Folder, problem: &FolderProblem) -> (NoticeKind, Vec<Folder
         }
         FolderProblem::HistoryFillsDisk(_) => {
             let command = format!("{KITH} folder purge {}", root(folder));
-            let purge = fix(FixAction::Purge, "delete the old versions", command);
+            let purge = fix(FixAction::Purge, "delete the old versions", command).destructive();
             (NoticeKind::HistoryFillsDisk, vec![purge])
         }
         FolderProblem::Unsaved(_) => (NoticeKind::Unsaved, Vec::new()),
         FolderProblem::LimitReached => (NoticeKind::LimitReached, Vec::new()),
-        FolderProblem::Failing(..) => (NoticeKind::Failing, Vec::new()),
+        FolderProblem::Failing(..) | FolderProblem::DiskFull(..) => {
+            (NoticeKind::Failing, Vec::new())
+        }
+        FolderProblem::Unreadable(..) => (NoticeKind::Unreadable, Vec::new()),
+        FolderProblem::Stalled => (NoticeKind::Stalled, Vec::new()),
+        FolderProblem::Uncopyable(_) => (NoticeKind::Uncopyable, Vec::new()),
         FolderProblem::Replica(_, trouble) => {
             (NoticeKind::Replica, replica_remedies(folder, trouble))
         }
@@ -281,7 +324,7 @@ fn replica_remedies(folder: &Folder, trouble: &ReplicaTrouble) -> Vec<FolderFix>
     let name = in_shell(directory_name(&folder.name));
     match trouble {
         ReplicaTrouble::Lost(..) => {
-            vec![FolderFix { effect: "give them up".into(), ..dismiss(folder) }]
+            vec![FolderFix { effect: "give them up".into(), destructive: true, ..dismiss(folder) }]
         }
         ReplicaTrouble::Incident(_) | ReplicaTrouble::Removed => vec![clear(folder)],
         ReplicaTrouble::Unvouched(..) => vec![
@@ -289,12 +332,14 @@ fn replica_remedies(folder: &Folder, trouble: &ReplicaTrouble) -> Vec<FolderFix>
                 FixAction::DiscardRemoved,
                 "discard them",
                 format!("{KITH} folder verify {root} --removed discard"),
-            ),
+            )
+            .destructive(),
             fix(
                 FixAction::KeepRemoved,
                 "apply them",
                 format!("{KITH} folder verify {root} --removed keep"),
-            ),
+            )
+            .destructive(),
         ],
         ReplicaTrouble::Failing(ReplicaError::Denied(Denial::NotAccepted | Denial::Declined)) => {
             vec![fix(
@@ -313,14 +358,18 @@ fn replica_remedies(folder: &Folder, trouble: &ReplicaTrouble) -> Vec<FolderFix>
                 FixAction::OnReplica,
                 "delete unwanted recent versions, run there",
                 format!("{PROGRAM} folder purge {name} --since TIME"),
-            ),
+            )
+            .destructive(),
         ],
         ReplicaTrouble::Failing(ReplicaError::Incomplete | ReplicaError::Undecryptable) => {
-            vec![fix(
-                FixAction::Command,
-                "go on without that part",
-                format!("{KITH} folder verify {root} --give-up"),
-            )]
+            vec![
+                fix(
+                    FixAction::Command,
+                    "go on without that part",
+                    format!("{KITH} folder verify {root} --give-up"),
+                )
+                .destructive(),
+            ]
         }
         ReplicaTrouble::Failing(ReplicaError::ExposedCode) => vec![fix(
             FixAction::Command,
@@ -374,9 +423,15 @@ fn dismiss(folder: &Folder) -> FolderFix {
 }
 
 /// Notices about files that are synced late or not at all.
-fn coverage(folder: &Folder, all: &mut Vec<FolderNotice>) {
-    if !folder.busy.is_empty() {
-        let text = format!("changing too often to be synced now: {}", first_few(&folder.busy));
+fn coverage(folder: &Folder, problems: &[FolderProblem], all: &mut Vec<FolderNotice>) {
+    let mut busy = folder.busy.clone();
+    for problem in problems {
+        if let FolderProblem::Uncopyable(paths) = problem {
+            busy.retain(|path| !paths.contains(path));
+        }
+    }
+    if !busy.is_empty() {
+        let text = format!("changing too often to be synced now: {}", first_few(&busy));
         all.push(FolderNotice::info(NoticeKind::Busy, text, Vec::new()));
     }
     if let Some(reason) = folder.polling {
@@ -403,10 +458,11 @@ fn coverage(folder: &Folder, all: &mut Vec<FolderNotice>) {
     }
 }
 
-/// Why a folder that was offered is still not shared.
-pub(super) fn unanswered(names: &[String]) -> FolderNotice {
+/// Who has yet to accept a folder; none if no offer is open.
+pub(super) fn unanswered(folder: &Folder) -> Option<FolderNotice> {
+    let names = Some(&folder.open_offers).filter(|names| !names.is_empty())?;
     let text = format!("offered to {}, but not accepted yet", first_few(names));
-    FolderNotice::info(NoticeKind::Member, text, Vec::new())
+    Some(FolderNotice::info(NoticeKind::Member, text, Vec::new()))
 }
 
 /// How a member's copy differs from this one; none if the member has confirmed that it is the same.
@@ -442,7 +498,15 @@ pub(super) fn lag(folder: &Folder, member: &MemberProgress) -> Option<String> {
 }
 
 fn fix(action: FixAction, effect: &str, command: String) -> FolderFix {
-    FolderFix { action, effect: effect.into(), command, path: None, at_ms: None, removed: false }
+    FolderFix {
+        action,
+        effect: effect.into(),
+        command,
+        path: None,
+        at_ms: None,
+        removed: false,
+        destructive: false,
+    }
 }
 
 /// The folder as an argument of a command. Names may be ambiguous or look like flags; paths cannot.
@@ -451,13 +515,19 @@ fn root(folder: &Folder) -> String {
 }
 
 fn revert(folder: &Folder, effect: &str) -> FolderFix {
-    fix(FixAction::Revert, effect, format!("{KITH} folder revert {}", root(folder)))
+    // Fetching missing or damaged files discards nothing of value.
+    let destructive = folder.local_paths.iter().any(|change| {
+        change.action != PathAction::Deleted
+            && folder.holds.iter().all(|hold| hold.path != change.path)
+    });
+    let command = format!("{KITH} folder revert {}", root(folder));
+    FolderFix { destructive, ..fix(FixAction::Revert, effect, command) }
 }
 
 /// None for a receive-only folder, which publishes nothing.
 fn confirm(folder: &Folder, effect: &str) -> Option<FolderFix> {
     let command = format!("{KITH} folder confirm {}", root(folder));
-    (!folder.receive_only).then(|| fix(FixAction::Confirm, effect, command))
+    (!folder.receive_only).then(|| fix(FixAction::Confirm, effect, command).destructive())
 }
 
 fn includes(folder: &Folder, paths: &[String], verb: &str) -> Vec<FolderFix> {

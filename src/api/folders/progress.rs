@@ -1,6 +1,6 @@
 //! Decides whether a wait for a folder is over. PURE.
 
-use super::notices::lag;
+use super::notices::{lag, unanswered};
 use super::{Folder, FolderNotice, MemberPresence, MemberProgress, NoticeKind};
 use crate::api::shapes::HexId;
 use crate::store::folders::SKIPPED_MAX;
@@ -16,6 +16,9 @@ pub(super) enum Obstacle {
     /// Nobody has joined the folder.
     #[error("it has no other member")]
     NoMembers,
+    /// The same, with the offers that are open.
+    #[error("it has no other member: {0}")]
+    Unanswered(String),
     /// The user has named a node that is not a member.
     #[error("{0} is not a member")]
     NotMember(String),
@@ -27,14 +30,14 @@ pub(super) enum Obstacle {
 impl Obstacle {
     /// Whether a member that has just joined would remove the obstacle.
     pub fn is_about_membership(&self) -> bool {
-        matches!(self, Obstacle::NoMembers | Obstacle::NotMember(_))
+        matches!(self, Obstacle::NoMembers | Obstacle::Unanswered(_) | Obstacle::NotMember(_))
     }
 
     /// What the user can do.
     pub fn remedy(&self) -> String {
         match self {
             Obstacle::Notice(notice) => notice.remedy(),
-            Obstacle::NoMembers => {
+            Obstacle::NoMembers | Obstacle::Unanswered(_) => {
                 format!(
                     "another device must first accept it, or join with {KITH} folder ticket NAME"
                 )
@@ -62,7 +65,9 @@ pub(super) fn pending(folder: &Folder, chosen: &[HexId]) -> Result<Vec<String>, 
     check_running(folder)?;
     let members = members(folder, chosen);
     if members.is_empty() {
-        return Err(Obstacle::NoMembers);
+        return Err(
+            unanswered(folder).map_or(Obstacle::NoMembers, |open| Obstacle::Unanswered(open.text))
+        );
     }
     let mut pending = Vec::new();
     if folder.scanning {
@@ -111,12 +116,15 @@ pub(super) fn warnings(folder: &Folder, chosen: &[HexId]) -> Vec<String> {
         NoticeKind::LimitReached,
         NoticeKind::Unsaved,
         NoticeKind::Busy,
+        NoticeKind::Stalled,
+        NoticeKind::Uncopyable,
         NoticeKind::Withheld,
         NoticeKind::Excluded,
         NoticeKind::Replica,
     ];
     let notices = folder.notices.iter().filter(|notice| relevant.contains(&notice.kind));
     let mut warnings: Vec<String> = notices.map(|notice| notice.text.clone()).collect();
+    warnings.extend(unanswered(folder).filter(|_| chosen.is_empty()).map(|open| open.text));
     if !folder.left_out.is_empty() {
         let files = match folder.left_out.len() {
             count @ SKIPPED_MAX.. => format!(

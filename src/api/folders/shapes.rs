@@ -187,6 +187,29 @@ pub struct Folder {
     /// Everything that a user should know about it, problems first, each with its remedies.
     #[serde(default)]
     pub notices: Vec<FolderNotice>,
+    /// What would be lost if this device died now. Older daemons do not report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub safety: Option<FolderSafety>,
+    /// The names of the devices that have not accepted this device's offer of it yet.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub open_offers: Vec<String>,
+}
+
+/// How well a folder would survive the loss of this device.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderSafety {
+    /// Number of copies that are known to be complete, this device and replicas included.
+    pub copies: u32,
+    /// Number of changes made here that no other member or replica is known to have.
+    pub only_here: u64,
+    /// When the oldest of them was made, Unix milliseconds.
+    pub only_here_since_ms: Option<u64>,
+    /// At most 100 of their paths. If there are more paths than changes, these are among them.
+    pub only_here_paths: Vec<String>,
+    /// Whether it has an encrypted replica.
+    pub has_backup: bool,
+    /// When a replica was last confirmed to hold everything, Unix milliseconds.
+    pub backup_ms: Option<u64>,
 }
 
 /// Another node that has the folder.

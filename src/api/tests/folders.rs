@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::*;
+use crate::api::folders::{MemberPresence, NoticeKind};
 use crate::folders::status::{Action, Hold, HoldReason, MassChange, Presence, Stop};
 use crate::mesh::access::FolderRole;
 
@@ -21,6 +22,12 @@ fn fake_with(change: impl FnOnce(&mut ShownFolder)) -> Fake {
 fn hold(shown: &mut ShownFolder) {
     shown.row.holds.push(Hold { path: "photos".into(), reason: HoldReason::Unmounted });
     shown.row.local.count = 7;
+}
+
+fn fill_disk(shown: &mut ShownFolder) {
+    shown.row.troubles.push(("a/new".into(), "no space".into()));
+    shown.row.failing = 500;
+    shown.row.unfitting = 500;
 }
 
 fn damage(shown: &mut ShownFolder) {
@@ -270,8 +277,10 @@ async fn a_restricted_node_says_so_and_an_excluded_one_cannot_wait() {
 
 #[actix::test]
 async fn an_exclusion_names_only_members_that_certainly_have_the_files() {
-    let cases: [(Change, usize); 8] = [
+    let cases: [(Change, usize); 10] = [
         (|_| {}, 1),
+        (|shown| shown.row.failing = 500, 0),
+        (fill_disk, 1),
         (|shown| shown.row.members[0].backlog = Some(1), 0),
         (|shown| shown.row.members[0].backlog = None, 0),
         (|shown| shown.row.members[0].partial = true, 0),
@@ -346,4 +355,43 @@ async fn the_log_of_all_folders_does_not_rely_on_paths_that_a_move_changes() {
     let (_, body) = get(&fake, "/api/v1/folders/log?limit=8").await;
     assert_eq!(body["changes"][0]["folder"], "notes");
     assert_eq!(last_asked(&fake), "log by id 8");
+}
+
+#[test]
+fn the_first_notices_are_the_problems_and_have_advice() {
+    let mut problems = Vec::new();
+    let folder = samples::described_folder(|shown| {
+        fill_disk(shown);
+        shown.row.stalled = true;
+        shown.row.unreadable = Some((2, ("b".into(), "denied".into())));
+        shown.row.uncopyable.push("db".into());
+        shown.row.busy.push("db".into());
+        problems = shown.problems();
+    });
+    let kinds = Vec::from_iter(folder.notices.iter().map(|notice| notice.kind));
+    assert_eq!(
+        kinds,
+        [NoticeKind::Stalled, NoticeKind::Failing, NoticeKind::Unreadable, NoticeKind::Uncopyable]
+    );
+    for (notice, problem) in folder.notices.iter().zip(&problems) {
+        assert!(notice.text == problem.to_string() && notice.advice.is_some(), "{notice:?}");
+    }
+    assert_eq!(folder.notices[1].text, "500 changes cannot be applied here: a/new: no space");
+    assert_eq!(problems[1].reason(), Some("failing"));
+}
+
+#[test]
+fn a_missing_folder_advises_mounting_first_and_calls_no_online_device_offline() {
+    let folder = samples::described_folder(|shown| {
+        shown.row.stopped = Some(Stop::RootMissing);
+        shown.row.members[0].presence = Presence::Offline;
+        shown.row.members[0].backlog = None;
+    });
+    let [notice] = &folder.notices[..] else { panic!("{:?}", folder.notices) };
+    assert!(notice.remedy().starts_with("mount its disk; syncing resumes by itself; to use"));
+    assert_eq!(
+        Vec::from_iter(notice.fixes.iter().map(|fix| fix.destructive)),
+        [false, false, true]
+    );
+    assert_eq!(folder.presence_of(&folder.members[0]), MemberPresence::Online);
 }

@@ -4,8 +4,8 @@ use super::folder_sharing::offers;
 use super::replicas::{hosted_replicas, inherited, replica_lines};
 use super::{Cell, Column, Table, ago, sentence};
 use crate::api::folders::{
-    Folder, FolderNotice, FolderState, Folders, LostVersion, MemberPresence, NoticeKind, Reverted,
-    quantity,
+    Folder, FolderNotice, FolderSafety, FolderState, Folders, LostVersion, MemberPresence,
+    NoticeKind, Reverted, quantity,
 };
 use crate::cli::terminal_style::TerminalStyle;
 use crate::store::folders::SKIPPED_MAX;
@@ -68,6 +68,9 @@ pub fn folder_details(
         text += &format!("\n{}", members(folder, now_ms, style));
     }
     let mut table = Table::pairs(style);
+    for (word, line) in folder.safety.iter().flat_map(|safety| safety_lines(safety, now_ms)) {
+        table.pair(word, line);
+    }
     replica_lines(folder, now_ms).for_each(|line| table.pair("replica", line));
     let history = &folder.history;
     let versions = quantity(history.versions, "version");
@@ -99,6 +102,36 @@ pub fn folder_details(
         table.pair("to resolve", format!("{KITH} folder resolve PATH"));
     }
     format!("{text}\n{}", table.lines())
+}
+
+/// What the loss of this device would cost, each line with its heading.
+fn safety_lines(safety: &FolderSafety, now_ms: u64) -> Vec<(&'static str, String)> {
+    let mut lines = vec![("copies", format!("{} known to be complete", safety.copies))];
+    if safety.only_here > 0 {
+        lines.push(("only here", only_here(safety, now_ms)));
+    }
+    if safety.has_backup {
+        let confirmed = safety.backup_ms.map(|ms| format!("confirmed {} ago", ago(ms, now_ms)));
+        lines.push(("backup", confirmed.unwrap_or_else(|| "not confirmed yet".into())));
+    }
+    lines
+}
+
+fn only_here(safety: &FolderSafety, now_ms: u64) -> String {
+    let mut text = quantity(safety.only_here, "change");
+    if let Some(since_ms) = safety.only_here_since_ms {
+        text += &format!(", for {}", ago(since_ms, now_ms));
+    }
+    let paths = &safety.only_here_paths;
+    let named = &paths[..paths.len().min(FILES_SHOWN)];
+    if !named.is_empty() {
+        let listed = paths.len() as u64;
+        let lead = if listed > safety.only_here { ", among" } else { ":" };
+        let rest =
+            if listed.max(safety.only_here) > named.len() as u64 { " and others" } else { "" };
+        text += &format!("{lead} {}{rest}", sentence(&named.join(", ")));
+    }
+    text
 }
 
 /// `folder revert`: the changes that are discarded, or would be.
@@ -162,6 +195,9 @@ fn overview(shown: &[&Folder], most: usize, style: TerminalStyle) -> String {
 fn notice_lines(folder: &Folder, notice: &FolderNotice) -> String {
     let mark = if notice.problem { '!' } else { '-' };
     let mut text = format!("  {mark} {}: {}\n", escape(&folder.name), sentence(&notice.text));
+    if let Some(advice) = &notice.advice {
+        text += &format!("      {}\n", sentence(advice));
+    }
     for fix in &notice.fixes {
         text += &format!("      to {}: {}\n", sentence(&fix.effect), command(&fix.command));
     }
@@ -182,7 +218,7 @@ fn members(folder: &Folder, now_ms: u64, style: TerminalStyle) -> String {
             Some(ms) => format!("{} ago", ago(ms, now_ms)),
             None => "never".into(),
         };
-        let released = if folder.paused { "unknown" } else { member.presence.as_str() };
+        let released = if folder.paused { "unknown" } else { folder.presence_of(member).as_str() };
         table.row([
             escape(&member.label).into(),
             member.id.0.short().into(),
@@ -360,6 +396,7 @@ mod tests {
         NAME   PATH                    STATE    FILES  SIZE     WITH
         notes  /srv/bob's node status  missing  1204   310 MiB  bob   1 conflict copy
           ! notes: stopped, because its directory is missing: it was moved, emptied or unmounted
+              mount its disk; syncing resumes by itself
               to use its new location: kith folder move "/srv/bob's node status" DIR
               to download it again: kith folder revert "/srv/bob's node status"
               to delete its files on all members: kith folder confirm "/srv/bob's node status"
@@ -396,6 +433,7 @@ mod tests {
         MEMBER  ID        STATE    ACCESS      BACKLOG  LAST CONTACT
         bob     22222222  offline  read-write        4  10 min ago
 
+        copies        2 known to be complete
         history       0 versions, 0 B
         options       confirm-deletes false, history-max auto, gitignore false, ignore-litter false
         deleted here  a\u{1b}
@@ -403,6 +441,23 @@ mod tests {
         busy          app.log
         excluded      videos
         "#);
+    }
+
+    #[test]
+    fn the_details_say_what_is_only_here_and_how_old_the_backup_is() {
+        let mut safety = FolderSafety {
+            copies: 1,
+            only_here: 5,
+            only_here_since_ms: Some(1),
+            only_here_paths: vec!["a\n".into(), "b".into()],
+            has_backup: true,
+            backup_ms: Some(1),
+        };
+        let lines = safety_lines(&safety, 600_001);
+        assert_eq!(lines[1].1, "5 changes, for 10 min: a\\n, b and others");
+        assert_eq!(lines[2].1, "confirmed 10 min ago");
+        safety.only_here = 1;
+        assert_eq!(only_here(&safety, 600_001), "1 change, for 10 min, among a\\n, b");
     }
 
     #[test]

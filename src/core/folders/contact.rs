@@ -83,6 +83,8 @@ pub(super) struct Contact {
     pub owed: usize,
     /// Number of those that could not be applied. It counts only while `troubles` has any.
     pub failing: usize,
+    /// How many of those have found the disk full.
+    pub unfitting: usize,
     /// The first of them, each with the reason.
     pub troubles: BTreeMap<FolderPath, Box<str>>,
     urgency: Urgency,
@@ -109,6 +111,7 @@ impl Contact {
             reported: (0, false),
             owed: 0,
             failing: 0,
+            unfitting: 0,
             troubles: BTreeMap::new(),
             urgency: Urgency::Change,
             due: now,

@@ -123,7 +123,22 @@ pub enum Obstacle {
     /// The disk has something else at the path than the index says.
     Changed,
     /// The disk refuses the change, for this reason. The core tries again later.
-    Failed(String),
+    Failed(WriteError),
+}
+
+/// Why the disk does not take a change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WriteError {
+    /// The reason, for people.
+    pub text: String,
+    /// Whether the disk or the user's quota on it is full.
+    pub is_full: bool,
+}
+
+impl From<&str> for WriteError {
+    fn from(text: &str) -> WriteError {
+        WriteError { text: text.to_owned(), is_full: false }
+    }
 }
 
 /// Limits in bytes a second. They apply to folders and shared files together. 0: no limit.
@@ -361,7 +376,7 @@ pub enum Event {
         /// The new content of the file.
         content: Content,
         /// The reason.
-        why: String,
+        why: WriteError,
     },
     /// The disk has checked a received part, and has written it if it is correct. After a correct [`Part::List`],
     /// `Prepared` comes instead of this event.

@@ -151,6 +151,8 @@ pub struct Index {
     totals: Totals,
     /// Paths whose rows have a [`Row::stray`].
     strays: BTreeSet<FolderPath>,
+    /// Number of files and links among them.
+    stray_files: usize,
     tombstones: usize,
 }
 
@@ -162,6 +164,7 @@ impl Default for Index {
             shared: vec![Default::default(); BUCKETS],
             totals: Totals::default(),
             strays: BTreeSet::new(),
+            stray_files: 0,
             tombstones: 0,
         }
     }
@@ -206,6 +209,7 @@ impl Index {
         self.totals.count(&path, row.kind(), u64::wrapping_add);
         self.tombstones += usize::from(row.is_tombstone());
         if row.stray.is_some() {
+            self.stray_files += usize::from(row.kind().has_content());
             self.strays.insert(path);
         }
     }
@@ -225,6 +229,7 @@ impl Index {
         self.totals.count(path, old.kind(), u64::wrapping_sub);
         self.tombstones -= usize::from(old.is_tombstone());
         if old.stray.is_some() {
+            self.stray_files -= usize::from(old.kind().has_content());
             self.strays.remove(path);
         }
     }
@@ -232,6 +237,11 @@ impl Index {
     /// The paths with unpublished local changes.
     pub fn strays(&self) -> &BTreeSet<FolderPath> {
         &self.strays
+    }
+
+    /// Number of those at which this disk has a file or link.
+    pub(super) fn stray_files(&self) -> usize {
+        self.stray_files
     }
 
     /// Number of rows that only record a deletion.

@@ -52,6 +52,13 @@ impl FolderKey {
         matches!(self, FolderKey::Write(_))
     }
 
+    /// A secret for one purpose that all members derive, readers too. It reveals no key.
+    pub fn derive(&self, purpose: &str) -> [u8; 32] {
+        let mac = Hmac::<Sha256>::new_from_slice(&self.common()).expect("HMAC takes any key");
+        let message = domain_separated("folder-derived", purpose.as_bytes());
+        mac.chain_update(message).finalize().into_bytes().into()
+    }
+
     /// The secret that all members have.
     fn common(&self) -> [u8; 32] {
         match self {
@@ -94,6 +101,14 @@ fn mac(key: &[u8; 32], domain: &str, from: &NodeId, to: &NodeId) -> Hmac<Sha256>
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn all_members_derive_the_same_secret_for_a_purpose() {
+        let key = FolderKey::Write([1; 32]);
+        assert_eq!(key.derive("health"), key.reader().derive("health"));
+        assert_ne!(key.derive("health"), key.derive("other"));
+        assert_ne!(key.derive("health"), FolderKey::Write([2; 32]).derive("health"));
+    }
 
     #[test]
     fn who_can_only_read_proves_no_more() {

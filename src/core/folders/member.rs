@@ -134,6 +134,8 @@ pub(super) struct Member {
     /// Whether entries were sent since the probe was changed.
     unprobed: bool,
     probe_at: Time,
+    /// A time at which all entries had been sent, until the member has confirmed them.
+    flushed_at: Option<Time>,
 }
 
 impl Member {
@@ -169,6 +171,7 @@ impl Member {
             probe: now.0,
             unprobed: true,
             probe_at: now,
+            flushed_at: None,
         }
     }
 
@@ -242,11 +245,21 @@ impl Member {
         if self.progress.map_or(0, |last| last.rechecks) != progress.rechecks {
             self.answered.clear();
             self.compared = false;
+            self.flushed_at = None;
         }
         self.repeat_at = (!progress.compared).then(|| now.max(self.compared_at + REPORT_EVERY));
         // The link keeps its order, so the report accounts for every message that is taken.
         self.pending = self.pending.min(progress.wanted.saturating_sub(progress.failing) as usize);
         self.progress = Some(progress);
+    }
+
+    /// A time before which the report that has just come confirms all changes. In a busy folder
+    /// the backlog may never be zero, because the next change is always on its way.
+    pub fn take_confirmation(&mut self) -> Option<Time> {
+        let theirs = self.progress?;
+        let is_done = theirs.compared && theirs.wanted == 0 && theirs.unsent == 0;
+        let has_all = is_done && !theirs.partial && self.contested.is_empty();
+        self.flushed_at.take_if(|at| has_all && self.sent.iter().all(|(_, sent, _)| *sent > *at))
     }
 
     /// Whether the member has forgotten entries. It may then lack one that it has offered.
@@ -321,6 +334,7 @@ impl Member {
             });
         }
         if self.sent.front().is_some_and(|(_, at, _)| now.since(*at) >= LOST_AFTER) {
+            self.flushed_at = None;
             for (priority, path) in self.sent.drain(..).flat_map(|(_, _, paths)| paths) {
                 self.outbox.add(priority, path);
             }
@@ -343,6 +357,9 @@ impl Member {
                 self.next_entries(outlook, now, |outbox| outbox.next_bulk(outlook.index))
         {
             send(frame);
+        }
+        if self.flushed_at.is_none() && self.compared && self.outbox.len() == 0 {
+            self.flushed_at = Some(now);
         }
         if let Some(status) = self.next_report(outlook, now) {
             send(FolderFrame::Status { folder, status });

@@ -33,6 +33,14 @@ pub enum FolderProblem {
     LimitReached,
     /// This many changes of other members cannot be applied; the first is described.
     Failing(usize, String),
+    /// The same, while the disk is too full for at least one of them.
+    DiskFull(usize, String),
+    /// This many files or directories cannot be read; the first is described.
+    Unreadable(usize, String),
+    /// Disk calls have made no progress for a minute.
+    Stalled,
+    /// No consistent copy of these SQLite databases could be taken for a minute.
+    Uncopyable(Vec<String>),
     /// The encrypted replica of this name needs attention.
     Replica(String, ReplicaTrouble),
 }
@@ -43,6 +51,7 @@ impl FolderRow {
         let mut all = Vec::new();
         all.extend((self.role == FolderRole::Excluded).then_some(FolderProblem::Unshared));
         all.extend(self.stopped.clone().map(FolderProblem::Stopped));
+        all.extend(self.stalled.then_some(FolderProblem::Stalled));
         if self.holds.iter().any(|hold| hold.reason != HoldReason::Damaged) {
             all.push(FolderProblem::Held(self.holds.clone(), self.local.count));
         } else if !self.holds.is_empty() {
@@ -61,7 +70,16 @@ impl FolderRow {
         all.extend(unsaved.map(FolderProblem::Unsaved));
         all.extend(self.limit_reached.then_some(FolderProblem::LimitReached));
         let first = self.troubles.first().map(with_reason);
-        all.extend(first.map(|first| FolderProblem::Failing(self.failing, first)));
+        all.extend(first.map(|first| match self.unfitting {
+            0 => FolderProblem::Failing(self.failing, first),
+            _ => FolderProblem::DiskFull(self.failing, first),
+        }));
+        if let Some((count, first)) = &self.unreadable {
+            all.push(FolderProblem::Unreadable(*count, with_reason(first)));
+        }
+        if !self.uncopyable.is_empty() {
+            all.push(FolderProblem::Uncopyable(self.uncopyable.clone()));
+        }
         let removed = self.removed_replicas.iter().cloned();
         all.extend(removed.map(|name| FolderProblem::Replica(name, ReplicaTrouble::Removed)));
         for replica in self.members.iter().filter_map(|member| member.replica.as_ref()) {
@@ -89,7 +107,10 @@ impl FolderProblem {
             FolderProblem::HistoryFillsDisk(_) => "history_fills_disk",
             FolderProblem::Unsaved(_) => "unsaved",
             FolderProblem::LimitReached => "limit_reached",
-            FolderProblem::Failing(..) => "failing",
+            FolderProblem::Failing(..) | FolderProblem::DiskFull(..) => "failing",
+            FolderProblem::Unreadable(..) => "unreadable",
+            FolderProblem::Stalled => "stalled",
+            FolderProblem::Uncopyable(_) => "uncopyable",
             FolderProblem::Replica(_, trouble) if trouble.is_offer() => return None,
             FolderProblem::Replica(..) => "replica",
         })
@@ -137,12 +158,23 @@ impl fmt::Display for FolderProblem {
                 write!(f, "its history in .kith/trash ({}) fills the disk", size(*bytes))
             }
             FolderProblem::Replica(name, trouble) => write!(f, "encrypted replica {name}: {trouble}"),
-FolderProblem::Unsaved(why) => write!(f, "its index cannot be saved: {why}"),
+            FolderProblem::Unsaved(why) => write!(f, "its index cannot be saved: {why}"),
             FolderProblem::LimitReached => f.write_str(
                 "the path limit is reached, so new files are not synced; ignore some in .kithignore, or split the \
                  folder",
             ),
-            FolderProblem::Failing(count, first) => {
+            FolderProblem::Unreadable(count, first) => {
+                let paths = quantity(*count as u64, "path");
+                let verb = if *count == 1 { "is" } else { "are" };
+                write!(f, "{paths} cannot be read, and {verb} not synced: {first}")
+            }
+            FolderProblem::Stalled => f.write_str("its disk has not responded for over a minute"),
+            FolderProblem::Uncopyable(paths) => write!(
+                f,
+                "not synced, because no consistent copy of the database can be taken: {}",
+                first_few(paths)
+            ),
+            FolderProblem::Failing(count, first) | FolderProblem::DiskFull(count, first) => {
                 write!(f, "{} cannot be applied here: {first}", quantity(*count as u64, "change"))
             }
         }

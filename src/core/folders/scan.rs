@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::entry::Entry;
 use super::filter::Filter;
 use super::index::{FolderPath, Seen, Stamp};
+use super::setbacks::FOLLOWED_MAX;
 use super::status::{Hold, Polling};
 
 /// What the system has reported about a path.
@@ -104,8 +105,25 @@ pub struct ScanReport {
     pub rescan: bool,
     /// Files and directories that could not be read.
     pub unreadable: Vec<FolderPath>,
+    /// The first of them that the user would miss, each with the reason.
+    pub errors: Vec<(FolderPath, String)>,
+    /// Number of further such paths.
+    pub more_errors: usize,
+    /// The databases among `moving` of which no consistent copy could be taken.
+    pub torn: Vec<FolderPath>,
     /// Paths in the index that belong to a database. Only version 0.3 and older sync such files.
     pub companions: Vec<FolderPath>,
     /// Why notifications do not cover everything that was scanned.
     pub polling: Option<Polling>,
+}
+
+impl ScanReport {
+    /// Notes why a path that should be synced cannot be read.
+    pub fn add_error(&mut self, path: &str, why: &impl ToString) {
+        if self.errors.len() < FOLLOWED_MAX {
+            self.errors.push((path.into(), why.to_string()));
+        } else {
+            self.more_errors += 1;
+        }
+    }
 }

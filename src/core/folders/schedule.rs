@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::index::FolderPath;
 use super::scan::{Notice, ScanReport, Scope, Target};
+use super::setbacks::Setbacks;
 use super::status::Polling;
 use crate::mesh::Time;
 
@@ -71,6 +72,7 @@ pub(super) struct Schedule {
     full_took: Duration,
     mapped_at: Time,
     pub polling: Option<Polling>,
+    pub setbacks: Setbacks,
 }
 
 impl Schedule {
@@ -93,6 +95,7 @@ impl Schedule {
             full_took: Duration::ZERO,
             mapped_at: now + MAPPED_EVERY,
             polling: None,
+            setbacks: Setbacks::default(),
         }
     }
 
@@ -183,6 +186,9 @@ impl Schedule {
         if self.are_paths_running() {
             return None;
         }
+        for path in self.setbacks.take_due(now) {
+            self.look(path, now);
+        }
         if self.moving_at.take_if(|at| *at <= now).is_some() {
             for (path, moving) in &self.moving {
                 self.paths.entry(path.clone()).or_insert(moving.notice);
@@ -245,6 +251,7 @@ impl Schedule {
     pub fn end(&mut self, number: u64, report: ScanReport, now: Time) -> Option<Scope> {
         let Running { scope, begun } = self.running.remove(&number)?;
         let took = now.since(begun);
+        self.setbacks.scanned(&scope, &report, now);
         let targets = match &scope {
             Scope::Paths(targets) => {
                 self.paths_read_at = begun;
@@ -347,6 +354,7 @@ impl Schedule {
             .paths_at
             .into_iter()
             .chain(self.moving_at)
+            .chain(self.setbacks.retry_at)
             .min()
             .filter(|_| !self.are_paths_running());
         let large = self.large_at.filter(|_| self.is_large_lane_free());

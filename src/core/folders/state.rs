@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::removal::RemovalRecord;
 use super::replica::status::ReplicaMemo;
+use super::safety::SafetyMemo;
 use super::scan::Damage;
 use super::status::{MassChange, Presence};
 use crate::mesh::NodeId;
@@ -48,6 +49,9 @@ pub struct FolderState {
     /// The encrypted replicas. They are saved separately, too.
     #[serde(skip)]
     pub replicas: BTreeMap<NodeId, ReplicaMemo>,
+    /// What is only on this device. It is saved separately, too.
+    #[serde(skip)]
+    pub safety: SafetyMemo,
 }
 
 /// Ends the alerts about the mass changes of one node whose last file changed in an interval. The times are by that

@@ -6,6 +6,7 @@ use super::entry::Kind;
 use super::index::Totals;
 use super::key::FolderId;
 use super::replica::status::ReplicaStatus;
+use super::safety::Safety;
 use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
 
@@ -41,6 +42,14 @@ pub struct FolderRow {
     pub failing: usize,
     /// The first of them, each with the reason.
     pub troubles: Vec<(String, String)>,
+    /// How many of the failing changes find the disk full.
+    pub unfitting: usize,
+    /// Number of paths that cannot be read, and the first one with the reason.
+    pub unreadable: Option<(usize, (String, String))>,
+    /// Databases of which no consistent copy could be taken for a minute.
+    pub uncopyable: Vec<String>,
+    /// Whether its disk hangs. The actor sets this, because the core does not see disk calls.
+    pub stalled: bool,
     /// Local files that change too often to be published.
     pub busy: Vec<String>,
     /// Local changes that are not published: all of them in a receive-only folder, otherwise the held ones.
@@ -61,6 +70,8 @@ pub struct FolderRow {
     pub limit_reached: bool,
     /// Disk use of the history.
     pub history: HistoryUsage,
+    /// What the loss of this device would cost.
+    pub safety: Safety,
 }
 
 impl FolderRow {
@@ -80,6 +91,10 @@ impl FolderRow {
             members: Vec::new(),
             failing: 0,
             troubles: Vec::new(),
+            unfitting: 0,
+            unreadable: None,
+            uncopyable: Vec::new(),
+            stalled: false,
             busy: Vec::new(),
             local: LocalChanges::default(),
             holds: Vec::new(),
@@ -90,6 +105,7 @@ impl FolderRow {
             polling: None,
             limit_reached: false,
             history: HistoryUsage::default(),
+            safety: Safety::default(),
         }
     }
 }

@@ -185,6 +185,7 @@ impl FolderStore {
             (Item::Options, encode(&options)),
             (Item::Health, encode(&Health { indexed_until_ms, ..Health::default() })),
             (Item::State, encode(&state)),
+            (Item::Safety, encode(&state.safety)),
             (Item::Guard, encode(&guard)),
             (Item::Privacy, encode(&privacy)),
             (Item::Generation, encode(&0u64)),

@@ -60,7 +60,9 @@ use self::tables::{Change, Item, Tables};
 pub use self::tables::{FOLDERS_FILE, Folder, loss};
 use super::database::{DbError, encode};
 use crate::folders::entry::Content;
-use crate::folders::event::{Apply, Event, FileState, Obstacle, OpenFolder, RowUpdate, Tidy};
+use crate::folders::event::{
+    Apply, Event, FileState, Obstacle, OpenFolder, RowUpdate, Tidy, WriteError,
+};
 pub use crate::folders::filter::RULES_FILE;
 pub use crate::folders::filter::TEMPORARY_PREFIX;
 use crate::folders::history::{Cursor, Page};
@@ -74,7 +76,7 @@ use crate::folders::{FolderId, OWN_DIRECTORY};
 use crate::mesh::NodeId;
 pub use crate::os::watch::Notices;
 use crate::os::watch::Watcher;
-use crate::os::{Faults, is_gone, path_from};
+use crate::os::{Faults, is_full, is_gone, path_from};
 use crate::pieces::frame::Reject;
 use crate::pieces::names::check_path;
 use crate::pieces::sha256::{self, Method};
@@ -293,6 +295,11 @@ impl FolderStore {
         LeftOut { skipped: site.skipped.all(&site.root), withheld: locked(&site.withheld).clone() }
     }
 
+    /// A [sample](crate::os::Activity::sample) of the calls on a folder's disk. It never blocks.
+    pub fn activity(&self, id: &FolderId) -> [Option<u64>; 2] {
+        self.site(id).map(|site| site.activity.sample()).unwrap_or_default()
+    }
+
     /// Saves changes of the index, each with its time, and the state of the core.
     pub fn save(
         &self,
@@ -466,6 +473,11 @@ impl FolderStore {
     pub fn log(&self, id: &FolderId, path: &str, limit: usize) -> Result<Vec<LogEntry>, DbError> {
         self.0.shared.tables.log(id, path, limit)
     }
+}
+
+/// Describes a failed write for the core.
+pub fn write_error(error: &io::Error) -> WriteError {
+    WriteError { text: error.to_string(), is_full: is_full(error) }
 }
 
 fn left() -> io::Error {

@@ -23,7 +23,7 @@ use crate::folders::state::FolderState;
 use crate::folders::{FolderId, OWN_DIRECTORY};
 use crate::mesh::NodeId;
 use crate::os::watch::Watcher;
-use crate::os::{Dir, Faults};
+use crate::os::{Activity, Dir, Faults, Op};
 use crate::pieces::names::{portable_path, real};
 use crate::store::boot_ms;
 use crate::store::database::{DbError, encode};
@@ -64,6 +64,8 @@ pub(super) struct Site {
     /// `root` with its links resolved, when its own lane last looked. Other folders must not wait for this disk.
     pub real_root: Mutex<PathBuf>,
     pub shared: Arc<Shared>,
+    /// The calls on its disk.
+    pub activity: Arc<Activity>,
     pub options: Mutex<Options>,
     pub guard: Mutex<Guard>,
     /// The device of the root, and what it can do. Finding that out may write to it.
@@ -126,6 +128,7 @@ impl Site {
             root: folder.root(),
             real_root: Mutex::new(folder.root()),
             folder,
+            activity: Arc::default(),
             options: Mutex::new(tables.item(&id, Item::Options)?.unwrap_or_default()),
             ignoring: Mutex::new(guard.privacy.ignoring),
             guard: Mutex::new(guard),
@@ -161,13 +164,14 @@ impl Site {
 
     /// Brings [`Site::real_root`] up to date.
     pub fn resolve_root(&self) {
+        let _call = self.activity.begin(Op::Stat);
         let real = resolved(&self.root);
         *locked(&self.real_root) = real;
     }
 
     /// Opens the root, without checking that it is this folder.
     pub fn open_root(&self) -> io::Result<Dir> {
-        Dir::open(&self.root, &self.shared.faults)
+        Dir::open(&self.root, &self.shared.faults.counted_in(self.activity.clone()))
     }
 
     /// Spells the names of a typed path as the disk lists them, as far as the path exists. The index only knows that
@@ -203,6 +207,7 @@ impl Site {
             items.push((Item::Alerts, encode(&state.alerts)));
             items.push((Item::Health, encode(&state.health)));
             items.push((Item::Replicas, encode(&state.replicas)));
+            items.push((Item::Safety, encode(&state.safety)));
             if !state.removals.is_empty() {
                 items.push((Item::Removals, encode(&state.removals)));
             }

@@ -18,11 +18,13 @@ use super::site::{Site, locked};
 use super::sources;
 use super::stamp::age;
 use super::tables::Source;
+use super::write_error;
 use crate::folders::entry::Content;
+use crate::folders::event::WriteError;
 use crate::folders::index::{FolderPath, Row};
 use crate::folders::layout::Part;
 use crate::folders::{FolderId, OWN_DIRECTORY};
-use crate::os::{Dir, File, unless_gone};
+use crate::os::{Dir, File, is_full, unless_gone};
 use crate::store::paths;
 
 /// The directory in `.kith` with files that are not whole yet, or are being replaced.
@@ -53,7 +55,7 @@ pub enum Stored {
     /// The hash of the part is wrong.
     Wrong,
     /// The part cannot be written, for this reason.
-    Failed(String),
+    Failed(WriteError),
     /// The part was the list of pieces, and its hash is right. The value has the pieces that are not on this disk.
     Missing(Vec<Part>),
     /// The part belongs to a delta transfer, and its piece needs this part next.
@@ -235,7 +237,7 @@ impl<'a> Staging<'a> {
         let site = self.site;
         let UncheckedPart { path, content, part, bytes, .. } = *received;
         let Some(partial) = site.partials.get(path, content) else {
-            return Stored::Failed("the download was interrupted".to_owned());
+            return Stored::Failed("the download was interrupted".into());
         };
         let stored = match part {
             Part::List if hash == content.hash => {
@@ -252,7 +254,7 @@ impl<'a> Staging<'a> {
                 self.store_delta(&partial, piece, received)
             }
         };
-        stored.unwrap_or_else(|error| Stored::Failed(error.to_string()))
+        stored.unwrap_or_else(|error| Stored::Failed(write_error(&error)))
     }
 
     /// Checks the disk space again if the stored piece was a sample.
@@ -320,9 +322,7 @@ impl<'a> Staging<'a> {
         } else {
             partial.write(&file, pieces.is_old, piece, bytes)
         };
-        if written.as_ref().is_err_and(|error| {
-            matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
-        }) {
+        if written.as_ref().is_err_and(is_full) {
             // Smaller files can use the room.
             partial.change(|| dir.remove_file(&partial.name))?;
         }

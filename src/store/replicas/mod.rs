@@ -81,6 +81,8 @@ pub struct HostedRow {
     pub condition: Option<Result<ReplicaSummary, Denial>>,
     /// What it tells only its own user.
     pub report: HostReport,
+    /// Whether its quota or disk keeps it from taking what members have.
+    pub is_full: bool,
 }
 
 /// What the user changes about a replica.
@@ -165,7 +167,13 @@ fn read_list(path: &Path) -> Result<BTreeMap<FolderId, Hosted>, String> {
 
 fn unopened(folder: FolderId, hosted: Hosted) -> (HostedRow, Running) {
     (
-        HostedRow { folder, hosted, condition: None, report: HostReport::default() },
+        HostedRow {
+            folder,
+            hosted,
+            condition: None,
+            report: HostReport::default(),
+            is_full: false,
+        },
         Running::default(),
     )
 }
@@ -368,6 +376,10 @@ impl ReplicaStore {
         let host = running.as_ref().map(|(host, _)| host);
         locked(&self.0.rows).entry(folder).and_modify(|(row, _)| {
             row.condition = Some(host.and_then(Host::obstacle).map_or(condition, Err));
+            row.is_full = match &row.condition {
+                Some(Ok(summary)) => host.is_some_and(|host| host.is_full(summary)),
+                condition => *condition == Some(Err(Denial::Full)),
+            };
             row.report = host.map(Host::report).unwrap_or_default();
         });
         result.map(|(value, _)| value)

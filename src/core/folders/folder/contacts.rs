@@ -194,8 +194,10 @@ impl Folder {
         let held = lost().count();
         // Two holders of a change that keeps failing must not take turns without a pause.
         let is_finished = exchanged && self.wants.held_by(&holder).next().is_none();
-        let troubles = || lost().filter_map(|(path, want)| Some((path, want.trouble()?)));
+        let troubles =
+            || lost().filter_map(|(path, _)| Some((path, self.wants.last_trouble(path)?)));
         let failing = troubles().count();
+        let unfitting = lost().filter(|(path, _)| self.wants.unfitting().contains(*path)).count();
         let troubles = troubles().take(PATHS_SHOWN).map(|(path, why)| (path.clone(), why.into()));
         let troubles = troubles.collect();
         let unsent =
@@ -213,6 +215,7 @@ impl Folder {
             contact.interrupted(exchanged, turn.now);
             contact.owed = held + unsent as usize;
             (contact.failing, contact.troubles) = (failing, troubles);
+            contact.unfitting = unfitting;
         }
     }
 
@@ -233,6 +236,20 @@ impl Folder {
         }
         troubles.extend(self.wants.troubles().take(PATHS_SHOWN));
         (count.max(troubles.len()), troubles)
+    }
+
+    /// How many of those changes find the disk full.
+    pub(super) fn unfitting(&self) -> usize {
+        let remembered = self.contacts.iter().filter(|(id, contact)| {
+            let compared = self.members.get(id).is_some_and(Member::has_exchanged);
+            contact.troubles.keys().any(|path| {
+                !compared
+                    || self.wants.get(path).is_some() && self.wants.last_trouble(path).is_none()
+            })
+        });
+        remembered
+            .map(|(_, contact)| contact.unfitting)
+            .fold(self.wants.unfitting().len(), usize::max)
     }
 
     /// Whether a member has no link, but is reachable and opens one when it has a change.

@@ -3,7 +3,7 @@
 use super::wants::{Origin, SMALL_BYTES, Stage, Want};
 use super::{Folder, Turn};
 use crate::folders::entry::Content;
-use crate::folders::event::FilePart;
+use crate::folders::event::{FilePart, WriteError};
 use crate::folders::holder::Holder;
 use crate::folders::index::FolderPath;
 use crate::folders::layout::Part;
@@ -56,11 +56,11 @@ impl Folder {
         &mut self,
         path: &FolderPath,
         content: Content,
-        why: &str,
+        why: &WriteError,
         turn: &mut Turn,
     ) {
         if self.fetching(path, content).is_some() {
-            self.fail(path, why, false, turn);
+            self.fail_to_write(path, why, turn);
         }
     }
 

@@ -216,6 +216,9 @@ impl Folder {
         };
         let was_behind = member.backlog() != Some(0);
         member.reported(progress, turn.now);
+        if let Some(at) = member.take_confirmation() {
+            self.exposure.confirmed_before(at, *peer, turn);
+        }
         let caught_up = member.backlog() == Some(0);
         self.confirmations += u64::from(was_behind && caught_up);
         if caught_up && !self.settling.is_pending() {

@@ -7,11 +7,12 @@
 //! - `removals` reports what removed nodes have changed, and `upkeep` removes what is not needed
 //!   any more.
 //!
-//! Four parts are types of their own. They read the folder through a [`FolderView`], and say what
+//! Five parts are types of their own. They read the folder through a [`FolderView`], and say what
 //! it must do; `commands`, `replicating` and `scanning` do that.
 //!
 //! - [`Alerts`] reports mass changes.
 //! - [`Damages`] finds damaged files.
+//! - [`Exposure`] follows what is only on this device.
 //! - [`Restores`] lists and restores versions.
 //! - [`Replicas`] syncs with the encrypted replicas.
 //!
@@ -23,6 +24,7 @@ mod commands;
 mod conflicts;
 mod contacts;
 mod damage;
+mod exposure;
 mod fetcher;
 mod members;
 mod moves;
@@ -51,6 +53,7 @@ pub(super) use self::access::{own_role, restriction};
 use self::alerts::Alerts;
 use self::contacts::News;
 use self::damage::Damages;
+use self::exposure::Exposure;
 pub(super) use self::fetcher::Miss;
 use self::moves::Moves;
 use self::publisher::Settling;
@@ -66,7 +69,7 @@ pub use self::{
 };
 use super::LocalNode;
 use super::contact::Contact;
-use super::entry::Entry;
+use super::entry::{Entry, Kind};
 use super::event::{Answer, Effect, OpenFolder, RowUpdate};
 use super::farewells::Farewells;
 use super::frame::{Absence, MEMBERS_MAX};
@@ -182,7 +185,7 @@ pub(super) struct Folder {
     pub confirm_deletes: bool,
     pub index: Index,
     phase: Phase,
-    /// The saved state, without what `alerts` and `damage` keep.
+    /// The saved state, without what `alerts`, `damage` and `exposure` keep.
     state: FolderState,
     /// When `state` is saved; none if it is unchanged.
     save_at: Option<Time>,
@@ -229,6 +232,7 @@ pub(super) struct Folder {
     removals: Removals,
     alerts: Alerts,
     damage: Damages,
+    exposure: Exposure,
     restores: Restores,
     pub replicas: Replicas,
 }
@@ -271,6 +275,7 @@ impl Folder {
             never_publishes,
             receive_only: never_publishes || own_role < FolderRole::Write,
             confirm_deletes,
+            exposure: Exposure::take_from(&mut state, &index),
             index,
             phase: if paused { Phase::Paused } else { Phase::Starting },
             joining: state.members.is_empty(),
@@ -364,6 +369,9 @@ impl Folder {
         }
         self.begin_scans(turn);
         self.review_removals(turn);
+        if self.exposure.review(&view!(self), &self.replicas, turn) {
+            self.state_changed(turn.now);
+        }
         if self.save_at.is_some_and(|at| at <= turn.now) {
             self.save_state_now(turn);
         }
@@ -405,7 +413,7 @@ impl Folder {
     /// Saves a row and puts it into the index.
     fn put(&mut self, path: &FolderPath, row: Row, turn: &mut Turn) {
         self.save_row(path, &row, turn);
-        self.set(path, row, &[], turn.now);
+        self.set(path, row, &[], turn);
     }
 
     fn save_row(&self, path: &FolderPath, row: &Row, turn: &mut Turn) {
@@ -422,8 +430,15 @@ impl Folder {
     }
 
     /// Puts a row into the index. If its entry is new, all members except those in `but` are told.
-    fn set(&mut self, path: &FolderPath, row: Row, but: &[Holder], now: Time) {
-        if row.is_shared() && self.index.get(path).is_none_or(|old| old.entry != row.entry) {
+    fn set(&mut self, path: &FolderPath, row: Row, but: &[Holder], turn: &Turn) {
+        let old = self.index.get(path).map(|old| old.entry);
+        if row.is_shared() && old.as_ref() != Some(&row.entry) {
+            self.exposure.changed(
+                path,
+                &old.map_or(Kind::Deleted, |old| old.kind),
+                &row.entry,
+                turn,
+            );
             for (id, member) in &mut self.members {
                 member.contested.remove(path);
                 member.refused.remove(path);
@@ -446,7 +461,7 @@ impl Folder {
                 self.news.own = true;
             }
             self.state.changes += 1;
-            self.state_changed(now);
+            self.state_changed(turn.now);
         }
         self.note_author(path, &row);
         self.replicas.touch(path);
@@ -473,6 +488,7 @@ impl Folder {
         let mut state = Box::new(self.state.clone());
         self.alerts.save_to(&mut state);
         self.damage.save_to(&mut state);
+        self.exposure.save_to(&mut state, turn.unix_ms);
         turn.out.push(Effect::SaveState { folder: self.id, state });
     }
 

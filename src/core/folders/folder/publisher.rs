@@ -356,7 +356,7 @@ impl Folder {
             }
             let row = Row::new(turn.successor(Some(&row), row.seen()), None);
             self.save(&from, RowUpdate::Moved(row.clone()), turn);
-            return self.set(&from, row, &[], turn.now);
+            return self.set(&from, row, &[], turn);
         }
     }
 

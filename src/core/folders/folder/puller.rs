@@ -6,7 +6,7 @@ use super::wants::{Origin, SMALL_BYTES, Stage, Want};
 use super::{Folder, Turn, view};
 
 use crate::folders::entry::{Entry, Kind, Verdict};
-use crate::folders::event::{Apply, Effect, Obstacle};
+use crate::folders::event::{Apply, Effect, Obstacle, WriteError};
 use crate::folders::history::Fate;
 use crate::folders::holder::Holder;
 use crate::folders::index::{FolderPath, Row, Seen, Stamp, is_within};
@@ -175,6 +175,12 @@ impl Folder {
                 self.wants.wait(path, why, passing, turn.now);
             }
         }
+    }
+
+    /// The disk has refused the current attempt of a want.
+    pub(super) fn fail_to_write(&mut self, path: &FolderPath, why: &WriteError, turn: &mut Turn) {
+        self.fail(path, &why.text, false, turn);
+        self.wants.set_unfitting(path, why.is_full);
     }
 
     /// Begins changes and requests their content, as far as limits allow.
@@ -427,7 +433,7 @@ impl Folder {
             row.entry = row.entry.over(&there.entry);
             self.save_row(beside, &row, turn);
         }
-        self.set(beside, row, &[], turn.now);
+        self.set(beside, row, &[], turn);
         if self.view().is_ignored(beside, false) {
             self.park(beside, turn);
         }
@@ -443,7 +449,10 @@ impl Folder {
         let holders = if want.entry == row.entry && !yields { want.holders } else { Vec::new() };
         self.end_damage(path, true, turn);
         let directory = *row.kind() == Kind::Directory;
-        self.set(path, row, &holders, turn.now);
+        self.set(path, row, &holders, turn);
+        if want.origin == Origin::Remote {
+            self.exposure.forget(path);
+        }
         // The rules may have changed while the disk made the change.
         if self.view().is_ignored(path, directory) {
             self.park(path, turn);
@@ -474,7 +483,7 @@ impl Folder {
                 if look {
                     self.look(path, turn);
                 }
-                self.fail(path, &why, false, turn);
+                self.fail_to_write(path, &why, turn);
             }
         }
         let directory = self.wants.get(path).is_some_and(|want| want.entry.kind == Kind::Directory);

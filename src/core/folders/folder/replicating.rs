@@ -70,7 +70,9 @@ impl Folder {
             self.on_replica(id, turn, |replica, folder, turn| {
                 replica.catch_up(&touched, is_restoring, folder, turn)
             });
-            self.on_replica(id, turn, |replica, folder, _| replica.compare_paths(folder));
+            self.on_replica(id, turn, |replica, folder, turn| {
+                replica.compare_paths(folder, turn.unix_ms)
+            });
             self.on_replica(id, turn, Replica::serve_commands);
             if self.on_replica(id, turn, |replica, _, _| replica.is_ready()) == Some(true) {
                 self.take_changes(id, turn);

@@ -277,6 +277,7 @@ impl Folder {
         self.save(path, RowUpdate::Park, turn);
         self.index.remove(path);
         self.removals.forget(path);
+        self.exposure.forget(path);
         self.replicas.touch(path);
         self.end_damage(path, false, turn);
         for member in self.members.values_mut() {

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use super::{Folder, Phase};
 use crate::folders::contact::Standing;
+use crate::folders::safety::Safety;
 use crate::folders::status::{
     Action, FolderRow, LocalChanges, MemberStatus, PATHS_SHOWN, Presence,
 };
@@ -34,7 +35,7 @@ impl Folder {
             self.view().member_ids().into_iter().map(|id| self.member_status(id, unix_ms));
         let members = Vec::from_iter(members.chain(self.replicas.statuses(&self.view(), unix_ms)));
         let online = members.iter().filter(|member| member.presence == Presence::Online);
-        FolderRow {
+        let row = FolderRow {
             folder: self.id,
             scanned: self.phase == Phase::Running,
             scanning: self.view().is_active()
@@ -56,6 +57,10 @@ impl Folder {
             with: online.map(|member| member.id).collect(),
             members,
             failing,
+            unfitting: self.unfitting().min(failing),
+            unreadable: self.schedule.setbacks.unreadable(),
+            uncopyable: self.schedule.setbacks.uncopyable(),
+            stalled: false,
             troubles: troubles.map(|(path, why)| (path.to_string(), why.to_owned())).collect(),
             busy: self.schedule.busy(now).take(PATHS_SHOWN).map(ToString::to_string).collect(),
             local: if self.receive_only || !holds.is_empty() {
@@ -71,6 +76,11 @@ impl Folder {
             polling: self.schedule.polling,
             limit_reached: self.limit_reached,
             history: self.upkeep.usage,
+            safety: Safety::default(),
+        };
+        FolderRow {
+            safety: self.exposure.safety(&row, &self.view(), &self.replicas, unix_ms),
+            ..row
         }
     }
 
@@ -94,11 +104,7 @@ impl Folder {
     }
 
     pub(super) fn backlog_of(&self, id: &NodeId) -> Option<u64> {
-        if let Some(member) = self.members.get(id) {
-            return member.backlog();
-        }
-        let record = self.state.members.get(id)?;
-        Some(record.backlog? + self.state.changes.saturating_sub(record.changes))
+        self.view().backlog_of(id)
     }
 
     /// Whether a fresh report of a member is awaited: by a command, or because the member is reachable but held.

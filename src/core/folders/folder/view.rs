@@ -153,7 +153,28 @@ impl<'a> FolderView<'a> {
 
     /// All members that have not left and are not excluded, as far as this node knows.
     pub fn member_ids(&self) -> BTreeSet<NodeId> {
-        self.known().filter(|id| self.has_joined(id) && !self.is_excluded(id)).collect()
+        self.known().filter(|id| self.is_member(id)).collect()
+    }
+
+    pub fn is_member(&self, id: &NodeId) -> bool {
+        self.has_joined(id) && !self.is_excluded(id)
+    }
+
+    /// Number of changes that a member lacks; none if that is unknown.
+    pub fn backlog_of(&self, id: &NodeId) -> Option<u64> {
+        if let Some(member) = self.members.get(id) {
+            return member.backlog();
+        }
+        let record = self.state.members.get(id)?;
+        Some(record.backlog? + self.state.changes.saturating_sub(record.changes))
+    }
+
+    /// Whether a member has last said that it leaves files out.
+    pub fn is_partial(&self, id: &NodeId) -> bool {
+        match self.members.get(id).and_then(|member| member.progress) {
+            Some(progress) => progress.partial,
+            None => self.state.members.get(id).is_some_and(|record| record.partial),
+        }
     }
 
     /// How a member's entry compares with the index.

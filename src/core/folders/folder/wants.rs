@@ -176,6 +176,8 @@ pub(super) struct Wants {
     waiting: BTreeSet<(Time, FolderPath)>,
     /// The last trouble of each want. It stays while the want is tried again.
     troubles: BTreeMap<FolderPath, Box<str>>,
+    /// Those among them whose last write has found the disk full.
+    unfitting: BTreeSet<FolderPath>,
     /// Number of wants that use the disk or the network, and of large files and deletions among them.
     active: usize,
     large: usize,
@@ -296,6 +298,7 @@ impl Wants {
     pub fn remove(&mut self, path: &FolderPath) -> Option<Want> {
         self.index(path, false);
         self.troubles.remove(path);
+        self.unfitting.remove(path);
         self.rules.remove(path);
         let want = self.all.remove(path)?;
         self.reverting -= usize::from(want.origin == Origin::Revert);
@@ -469,6 +472,24 @@ impl Wants {
     /// Paths whose changes keep failing, and the reasons.
     pub fn troubles(&self) -> impl ExactSizeIterator<Item = (&FolderPath, &str)> {
         self.troubles.iter().map(|(path, why)| (path, &**why))
+    }
+
+    /// The paths among them that do not fit on the disk.
+    pub fn unfitting(&self) -> &BTreeSet<FolderPath> {
+        &self.unfitting
+    }
+
+    pub fn set_unfitting(&mut self, path: &FolderPath, is_unfitting: bool) {
+        if is_unfitting && self.troubles.contains_key(path) {
+            self.unfitting.insert(path.clone());
+        } else {
+            self.unfitting.remove(path);
+        }
+    }
+
+    /// The last trouble of a want, even while it is tried again.
+    pub fn last_trouble(&self, path: &str) -> Option<&str> {
+        self.troubles.get(path).map(|why| &**why)
     }
 
     /// Keeps a member's entry until the want of its path can be replaced.

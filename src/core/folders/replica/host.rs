@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::cipher::{ObjectName, SEALED_BYTES_MAX};
 use super::contents::{Contents, FILES, Found};
 use super::encode;
+use super::fullness::Fullness;
 use super::pack_file::PACK_BYTES;
 use super::packs::{PARITY_SHARE, PackItem, Packs, Storage};
 use super::protocol::{
@@ -61,6 +62,7 @@ pub struct Host {
     failed: bool,
     /// Why the packs could not be synced. They can still be read.
     unwritable: Option<Denial>,
+    fullness: Fullness,
 }
 
 impl Host {
@@ -84,6 +86,7 @@ impl Host {
             upkeep,
             failed: false,
             unwritable: None,
+            fullness: Fullness::default(),
         };
         host.find_head();
         Ok(host)
@@ -129,7 +132,8 @@ impl Host {
             || writes && is_blind
             || !self.stock.series().iter().all(|packs| packs.is_current())
         {
-            *self = Host::open(self.storage.clone(), self.state)?;
+            *self =
+                Host { fullness: self.fullness, ..Host::open(self.storage.clone(), self.state)? };
             if must_sync {
                 self.sync();
             }
@@ -211,6 +215,11 @@ impl Host {
                 (ReplicaRequest::Has(names), _) => Ok(ReplicaResponse::Has(self.has(&names))),
                 (ReplicaRequest::Get(names), _) => self.get(&names),
                 (_, Right::Read) => Err(Denial::NoAccess),
+                // A member has left out a file that does not fit.
+                (Put(objects), _) if objects.is_empty() => {
+                    self.fullness.refused(self.room()?, self.state.age_s);
+                    Ok(ReplicaResponse::Stored)
+                }
                 (Put(objects), _) => self.put(&objects),
                 (Refill(dated), _) => self.refill(&dated),
                 (Scrub(from), _) => {
@@ -226,7 +235,15 @@ impl Host {
                     }
                 }
             });
+        if matches!(answer, Err(Denial::Full)) {
+            self.fullness.refused(self.room().unwrap_or(0), self.state.age_s);
+        }
         answer.unwrap_or_else(ReplicaResponse::Denied)
+    }
+
+    /// Whether the quota or the disk keeps it from taking what members have, given its summary.
+    pub fn is_full(&self, summary: &ReplicaSummary) -> bool {
+        self.fullness.is_full(summary.room, self.state.age_s)
     }
 
     /// The state of the replica.

@@ -18,6 +18,7 @@ pub mod code;
 mod contents;
 pub mod dating;
 mod download;
+mod fullness;
 mod history;
 pub mod host;
 pub mod inheritance;

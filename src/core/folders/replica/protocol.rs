@@ -123,7 +123,8 @@ pub enum ReplicaRequest {
     Has(List<ObjectName, ITEMS_MAX>),
     /// Answered by `Objects`.
     Get(List<ObjectName, ITEMS_MAX>),
-    /// Adds objects. One that is stored already stays as it is.
+    /// Adds objects. One that is stored already stays as it is. Without objects, it says that
+    /// a file was left out for lack of room.
     Put(List<Object, ITEMS_MAX>),
     /// Adds a record. The answer is `Summary` once everything is synced, or `Has` for its roots if one is missing.
     Append(Box<LogRecord>),

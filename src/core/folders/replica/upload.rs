@@ -109,6 +109,11 @@ impl Upload<'_> {
         ) {
             upload.send(bundle)?;
         }
+        if upload.results.contains(&Err(Skipped::NoRoom)) {
+            // An empty request tells the replica that it is full. Older versions ignore it.
+            upload.replica.send(ReplicaRequest::Put(List::default()))?;
+            upload.unanswered += 1;
+        }
         upload.flush(0)?;
         Ok(upload.results)
     }

@@ -186,9 +186,8 @@ impl Applier<'_> {
         if let Some(old) = old.filter(|_| place.submounted && change.keep.is_none())
             && self.staging.space()?.shortfall(old.allocated) > 0
         {
-            return Err(Failure::Refused(
-                "the disk with .kith/trash has no space for its old version",
-            ));
+            let why = "the disk with .kith/trash has no space for its old version";
+            return Err(std::io::Error::new(ErrorKind::StorageFull, why).into());
         }
         let mut done = Done::default();
         let staged = self.stage(planned, place, name, old.as_ref(), &mut done)?;

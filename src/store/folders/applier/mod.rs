@@ -74,11 +74,12 @@ impl Failure {
     }
 }
 
-impl From<Failure> for Obstacle {
-    fn from(failure: Failure) -> Obstacle {
+impl From<&Failure> for Obstacle {
+    fn from(failure: &Failure) -> Obstacle {
         match failure {
             Failure::Changed => Obstacle::Changed,
-            other => Obstacle::Failed(other.to_string()),
+            Failure::Disk(error) => Obstacle::Failed(super::write_error(error)),
+            other => Obstacle::Failed(other.to_string().as_str().into()),
         }
     }
 }
@@ -131,7 +132,7 @@ impl<'a> Applier<'a> {
             changes.into_iter().map(|change| locked(&site.unfinished).plan(change)).collect();
         let results = match Applier::new(site, at_ms) {
             Ok(mut applier) => applier.apply_all(&planned),
-            Err(why) => planned.iter().map(|_| Err(Obstacle::Failed(why.to_string()))).collect(),
+            Err(why) => planned.iter().map(|_| Err(Obstacle::from(&why))).collect(),
         };
         planned.iter().for_each(|planned| site.partials.release(&planned.change.path));
         // New rules must reach the core before it goes on with the files that they cover.
@@ -170,7 +171,7 @@ impl<'a> Applier<'a> {
                 continue;
             }
             let applied = synced.map_err(Failure::Disk).and_then(|()| self.apply_or_copy(planned));
-            results.push(applied.map_err(Obstacle::from));
+            results.push(applied.map_err(|failure| Obstacle::from(&failure)));
         }
         // The index should name a file only after its directory is synced. Otherwise a loss of power could remove the
         // file, and the next scan would report it as deleted. If the sync fails, the changes count all the same: a scan

@@ -50,6 +50,8 @@ pub(super) enum Outcome {
     Missing { found: Found, was: Option<Seen> },
     /// The file is being written to.
     Moving,
+    /// The file is a database of which no consistent copy can be taken now.
+    Torn,
     /// The file takes long to hash.
     Large,
     /// The path belongs to a database, and has to leave the index.
@@ -297,8 +299,11 @@ impl Inspector<'_> {
             true => is_resting == Some(true),
             false => !target.force && is_being_written(&state),
         };
-        if waits || !target.force && wait > CLOCK_STEP || state.database().is_torn(meta)? {
+        if waits || !target.force && wait > CLOCK_STEP {
             return Ok(Step::Done(Outcome::Moving));
+        }
+        if state.database().is_torn(meta)? {
+            return Ok(Step::Done(Outcome::Torn));
         }
         let is_audited = self.audits && state.known() == Some(state.stamp());
         if self.defers_large && meta.bytes >= LARGE && !is_audited {
@@ -326,7 +331,7 @@ impl Inspector<'_> {
         };
         let snapshots = Snapshots(self.root.site);
         let Some((content, list)) = snapshots.take(&state.target.path, file, finish)? else {
-            return Ok(Outcome::Moving);
+            return Ok(if database.is_one(&state.meta)? { Outcome::Torn } else { Outcome::Moving });
         };
         if let Some(old) = state.known_content().filter(|old| *old != content) {
             snapshots.remove(old)?;

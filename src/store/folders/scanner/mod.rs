@@ -37,6 +37,16 @@ use crate::store::pieces::place::split;
 const BATCH: usize = 512;
 /// The routine checks of all folders begin at the same time, and share one look at other processes.
 const MAPS_SHARED_FOR: Duration = Duration::from_secs(20);
+/// The system keeps these at the top of a disk, and lets no user read them.
+const SYSTEM_DIRECTORIES: [&str; 7] = [
+    "lost+found",
+    "System Volume Information",
+    ".DocumentRevisions-V100",
+    ".Spotlight-V100",
+    ".TemporaryItems",
+    ".Trashes",
+    ".fseventsd",
+];
 
 /// One scan of a folder.
 pub(super) struct Scanner<'a> {
@@ -254,6 +264,10 @@ impl<'a> Scanner<'a> {
         if !is_barred(error) {
             self.report.unreadable.push(path.into());
             self.site().skipped.add(self.site().path(path), error);
+            let is_ignored = !path.is_empty() && self.root.conditions.filter.ignores(path, true);
+            if !is_ignored && !SYSTEM_DIRECTORIES.contains(&split(path).1) {
+                self.report.add_error(path, error);
+            }
         }
     }
 
@@ -428,6 +442,10 @@ impl<'a> Scanner<'a> {
                         found.push(one);
                     }
                     Ok(Outcome::Moving) => self.report.moving.push(target.clone()),
+                    Ok(Outcome::Torn) => {
+                        self.report.torn.push(target.path.clone());
+                        self.report.moving.push(target.clone());
+                    }
                     Ok(Outcome::Large) => self.report.large.push(target.clone()),
                     Ok(Outcome::Companion) => self.report.companions.push(target.path.clone()),
                     Ok(Outcome::Unreported) => {}

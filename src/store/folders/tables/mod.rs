@@ -95,6 +95,8 @@ pub(super) enum Item {
     Health = 17,
     /// [`FolderState::replicas`].
     Replicas = 18,
+    /// [`FolderState::safety`].
+    Safety = 19,
     /// The rule files, the options for ignoring, and how to recognise private files.
     Privacy = 12,
 }
@@ -184,7 +186,9 @@ impl Tables {
         let alerts = self.item(id, Item::Alerts)?.unwrap_or_default();
         let health = self.item(id, Item::Health)?.unwrap_or_default();
         let replicas = self.item(id, Item::Replicas)?.unwrap_or_default();
+        let safety = self.item(id, Item::Safety)?.unwrap_or_default();
         Ok(FolderState {
+            safety,
             replicas,
             removals,
             alerts,

@@ -237,3 +237,10 @@ fn a_failed_sync_of_the_file_system_makes_every_download_check_its_file_again() 
     });
     assert!(refused);
 }
+
+#[test]
+fn a_full_disk_is_told_from_other_failures() {
+    use std::io::ErrorKind::{PermissionDenied, QuotaExceeded, StorageFull};
+    let kinds = [StorageFull, QuotaExceeded, PermissionDenied];
+    assert_eq!(kinds.map(|kind| write_error(&kind.into()).is_full), [true, true, false]);
+}

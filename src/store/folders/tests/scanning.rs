@@ -195,3 +195,16 @@ fn rules_outside_the_folder_stop_it() {
     symlink("../rules", bench.path(RULES_FILE)).unwrap();
     assert!(matches!(bench.try_scan(FULL), Err(Stop::Rules(_))));
 }
+
+#[test]
+fn a_database_with_a_hot_journal_is_reported_as_torn() {
+    let bench = Bench::new();
+    fs::write(bench.path("db"), [&b"SQLite format 3\0"[..], &[0; 496]].concat()).unwrap();
+    fs::write(bench.path("db-journal"), [0xd9, 0xd5, 0x05, 0xf9, 0x20, 0xa1, 0x63, 0xd7]).unwrap();
+    let (_, report) = bench.look("db", Notice::default());
+    assert_eq!((report.torn, report.moving.len()), (vec!["db".into()], 1));
+    fs::remove_file(bench.path("db-journal")).unwrap();
+    let (found, report) = bench.look("db", Notice::default());
+    assert_eq!((found.len(), report.torn.len()), (1, 0));
+    assert_eq!(bench.store.activity(&bench.id), [None, None]);
+}

@@ -84,6 +84,10 @@ impl Replicas {
         self.all.keys().copied().collect()
     }
 
+    pub(super) fn iter(&self) -> impl Iterator<Item = (NodeId, &Replica)> {
+        self.all.iter().map(|(id, replica)| (*id, replica))
+    }
+
     pub(super) fn get_mut(&mut self, id: &NodeId) -> Option<&mut Replica> {
         self.all.get_mut(id)
     }

@@ -84,8 +84,10 @@ pub(super) struct Comparison {
     incoming: PathQueue,
     pub small: PathQueue,
     pub large: PathQueue,
-    /// The paths whose rows the replica lacks.
+    /// The paths whose rows the replica lacks, each with a time up to which it has their changes.
     pub behind: PackedMap,
+    /// When all paths had last been compared, Unix milliseconds; 0 before the first time.
+    done_ms: u64,
     /// The paths that wait for the user.
     pub disputed: PackedMap,
     /// The paths that wait for a member that has them.
@@ -111,9 +113,18 @@ impl Comparison {
         self.incoming.0.len()
     }
 
+    /// The items of `behind`.
+    pub fn lacking(&self) -> Vec<(FolderPath, u64)> {
+        self.behind.iter_from("").map(|item| (item.path().into(), time_in(item.value))).collect()
+    }
+
     pub fn has_uploads(&self) -> bool {
         !self.small.0.is_empty() || !self.large.0.is_empty()
     }
+}
+
+fn time_in(value: &[u8]) -> u64 {
+    postcard::from_bytes(value).expect("the comparison has encoded it")
 }
 
 fn mark(set: &mut PackedMap, path: &str, is_member: bool) {
@@ -195,7 +206,7 @@ impl Replica {
     }
 
     /// Sorts some of the unchecked paths into the queues. This goes on while the replica is offline.
-    pub fn compare_paths(&mut self, folder: &FolderView) {
+    pub fn compare_paths(&mut self, folder: &FolderView, unix_ms: u64) {
         if !self.log.is_at_end {
             return;
         }
@@ -230,6 +241,9 @@ impl Replica {
         for path in paths {
             self.compare_path(folder, &path, is_edit);
         }
+        if self.comparison.is_done() {
+            self.comparison.done_ms = unix_ms;
+        }
     }
 
     fn compare_path(&mut self, folder: &FolderView, path: &FolderPath, is_edit: bool) {
@@ -256,7 +270,22 @@ impl Replica {
                 .is_some_and(|row| row.is_shared() && row.kind().has_content()),
             Step::Nothing => false,
         };
-        mark(&mut comparison.behind, path, is_behind);
+        if is_behind {
+            let until_ms = comparison.behind.get(path).map_or(comparison.done_ms, |known| {
+                // A file that changes all day is always behind, although its versions arrive.
+                let stored = self.log.ledger.get(path).map(|slot| slot.stored);
+                let earlier = stored.filter(|stored| {
+                    stored.condition == Condition::Sound && matches!(step, Step::Upload(_))
+                });
+                let stored_ms = earlier.map_or(0, |stored| stored.entry.version.latest());
+                time_in(known).max(stored_ms.min(comparison.done_ms))
+            });
+            let mut buffer = [0; 10];
+            let value = postcard::to_slice(&until_ms, &mut buffer).expect("any number fits");
+            comparison.behind.insert(path, value);
+        } else {
+            comparison.behind.remove(path);
+        }
         mark(&mut comparison.disputed, path, step == Step::Ask);
         mark(&mut comparison.lost, path, step == Step::Lost);
         if !is_behind {

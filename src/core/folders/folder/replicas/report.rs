@@ -2,6 +2,7 @@
 
 use super::{Replica, Replicas};
 use crate::folders::folder::{FolderView, Phase};
+use crate::folders::index::FolderPath;
 use crate::folders::packed::PackedMap;
 use crate::folders::replica::protocol::{Denial, ReplicaError};
 use crate::folders::replica::status::{ReplicaMemo, ReplicaStatus, ReplicaTrouble};
@@ -10,6 +11,8 @@ use crate::mesh::NodeId;
 
 /// A failure that usually passes is reported once it has happened this often.
 const REPORTED_AFTER: u32 = 3;
+/// What a replica lacks is listed only up to this number of paths.
+const LISTED_MAX: usize = 16_384;
 
 fn first_paths(paths: &PackedMap) -> Vec<String> {
     paths.iter_from("").take(PATHS_SHOWN).map(|item| item.path()).collect()
@@ -28,6 +31,26 @@ impl Replicas {
 
     pub fn have_everything(&self, folder: &FolderView) -> bool {
         self.all.values().all(|replica| replica.known_backlog(folder, self.is_touched()) == Some(0))
+    }
+
+    pub(in crate::folders::folder) fn backlog(
+        &self,
+        replica: &Replica,
+        folder: &FolderView,
+    ) -> Option<u64> {
+        replica.known_backlog(folder, self.is_touched())
+    }
+
+    /// All paths that a replica lacks, each with a time up to which it has their changes. None if
+    /// they are unknown or too many.
+    pub(in crate::folders::folder) fn lacking(
+        &self,
+        replica: &Replica,
+        folder: &FolderView,
+    ) -> Option<Vec<(FolderPath, u64)>> {
+        let is_known = replica.log.is_at_end && !replica.is_unsure(folder, self.is_touched());
+        (is_known && replica.comparison.behind.len() <= LISTED_MAX)
+            .then(|| replica.comparison.lacking())
     }
 
     /// What the next run must know about them.
@@ -72,7 +95,13 @@ impl Replica {
             let (backlog, changes) = self.memo.backlog?;
             return Some(backlog + folder.state.changes.saturating_sub(changes));
         }
-        let is_unsure = is_touched
+        let is_unsure = self.is_unsure(folder, is_touched) || !self.outgoing.ready.is_empty();
+        Some(self.comparison.behind.len().max(is_unsure.into()) as u64)
+    }
+
+    /// Whether it may lack more than the comparison has found.
+    fn is_unsure(&self, folder: &FolderView, is_touched: bool) -> bool {
+        is_touched
             || !self.comparison.is_done()
             || self.log.is_damaged()
             || self.obstacle(folder).is_some()
@@ -82,8 +111,19 @@ impl Replica {
                     .latest
                     .as_ref()
                     .is_none_or(|latest| latest.recovery != self.listed.recovery)
-            || !self.outgoing.ready.is_empty();
-        Some(self.comparison.behind.len().max(is_unsure.into()) as u64)
+    }
+
+    /// Whether what is known of it is current.
+    pub fn is_answering(&self, folder: &FolderView) -> bool {
+        *folder.phase == Phase::Running
+            && self.is_online()
+            && self.log.was_read
+            && self.reading.error.is_none()
+            && !self.is_locked(folder)
+    }
+
+    pub fn memo(&self) -> &ReplicaMemo {
+        &self.memo
     }
 
     /// Whether a reachable replica may have changes that this node has not seen, or lacks a record without changes.

@@ -17,6 +17,7 @@ mod replica_damage;
 mod replica_times;
 mod replicas;
 mod restore;
+mod safety;
 mod tombstones;
 
 use std::collections::BTreeMap;

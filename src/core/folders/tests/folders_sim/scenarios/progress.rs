@@ -105,3 +105,23 @@ fn a_renamed_file_keeps_its_old_version_until_its_last_edit_has_arrived() {
         world.check_all_have(&world.files(0));
     });
 }
+
+#[test]
+fn a_full_disk_stays_one_problem_between_retries_and_links() {
+    use kith_folders::folders::problem::FolderProblem;
+    for relay in [None, Some(16)] {
+        let mut world = synced(1, Setup { relay, ..members(2) });
+        world.machines[1].is_full = true;
+        world.write_bulk(0);
+        world.wait();
+        for _ in 0..3_000 {
+            world.run_for(crate::world::SECOND / 20);
+            let problems = world.row(1).problems(None);
+            assert!(matches!(problems[..], [FolderProblem::DiskFull(..)]), "{problems:?}");
+        }
+        world.machines[1].is_full = false;
+        world.wait();
+        world.wait();
+        assert_eq!(world.row(1).problems(None), []);
+    }
+}

@@ -264,7 +264,11 @@ fn a_full_replica_takes_what_fits_and_the_rest_once_its_quota_is_raised() {
         world.take_turns();
         assert_eq!(world.replica_troubles(0), [ReplicaTrouble::Failing(Denial::Full.into())]);
         assert_eq!((&world.files(1)["short"], world.replica_backlog(0)), (&short, Some(1)));
+        let is_full = |world: &World| world.replicas[0].host.is_full(&world.replicas[0].summary());
+        assert!(is_full(world));
+        assert_eq!(world.row(0).safety.only_here_paths, ["long"]);
         world.replicas[0].host.state.max_bytes = None;
+        assert!(!is_full(world));
         world.announce_replica(0);
         world.take_turns();
         assert_eq!(world.files(1)["long"], long);

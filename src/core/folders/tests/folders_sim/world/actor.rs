@@ -5,7 +5,7 @@ use std::sync::Arc;
 use kith_folders::folders::Holder;
 use kith_folders::folders::delta::Slices;
 use kith_folders::folders::event::{
-    Apply, Command, Effect, Event, FilePart, Limits, Obstacle, OpenFolder,
+    Apply, Command, Effect, Event, FilePart, Limits, Obstacle, OpenFolder, WriteError,
 };
 use kith_folders::folders::filter::RULES_FILE;
 use kith_folders::folders::index::Index;
@@ -286,6 +286,7 @@ impl World {
             _ => None,
         };
         let fails = operation.is_some_and(|operation| self.fails(i, operation));
+        let is_full = self.machines[i].is_full;
         let store = &mut self.machines[i].store;
         let works = !fails && !store.tree.missing;
         let event = match effect {
@@ -338,14 +339,15 @@ impl World {
                 let page = works.then(|| store.page(&path, &cursor, reader.peer.is_none()));
                 Event::History { folder, reader, page: page.ok_or_else(|| IO_ERROR.into()) }
             }
-            Effect::Prepare { folder, path, content } if works => {
+            Effect::Prepare { folder, path, content } if works && !is_full => {
                 let replaces = store.db.rows.contains_key(&path);
                 let missing = store.prepare(path.clone(), content);
                 let missing = if replaces { as_deltas(missing) } else { missing };
                 Event::Prepared { folder, path, content, missing }
             }
             Effect::Prepare { folder, path, content } => {
-                Event::NotPrepared { folder, path, content, why: IO_ERROR.into() }
+                let why = WriteError { text: IO_ERROR.into(), is_full };
+                Event::NotPrepared { folder, path, content, why }
             }
             Effect::Store { folder, peer, bytes, parts, .. } => {
                 let mut events = vec![Event::Freed { folder, bytes }];

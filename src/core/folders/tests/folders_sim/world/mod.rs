@@ -144,6 +144,8 @@ pub struct Machine {
     pub stalled: bool,
     /// Operations that fail more often than not.
     pub failing: BTreeSet<Operation>,
+    /// Whether its disk has no room for new content.
+    pub is_full: bool,
     pub skew_ms: i64,
     pub backup: Option<Backup>,
     /// The commands that are not answered yet.
