@@ -43,10 +43,16 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     writeFileSync(sent, screen);
     const ticket = (await five.bob.ask("share", sent, "--progress", "none")).trim();
     await five.bob.ask("push", "--to", five.alice.id, "--msg", `The lake\n${ticket}`, "--wait");
-    const problem = page.locator("[data-attention=problem]", { hasText: name });
+    const problem = page.locator("#dash-attention [data-problem]", { hasText: name });
     await problem.waitFor();
     await page.waitForSelector("[data-attention=file]");
     await inspect(visit, `dashboard-${screen}`);
+    assert.match(await problem.locator(".remedy").textContent(), /mount/i);
+    await problem.locator(".destructive[data-fix=confirm]:last-child").click();
+    await page.click('dialog:has-text("Delete on all devices") [name=no]');
+    await problem.locator("[data-fix=view]").click();
+    await page.waitForSelector(`[data-folder="${mine}"] .members :text-is("bob: online")`);
+    await page.goBack();
     await problem.locator("[data-fix=move]").click();
     await page.fill("dialog [name=to]", `~/${name} moved`);
     await page.click("dialog [type=submit]");
@@ -126,6 +132,8 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     await visit.tab("settings");
     await page.waitForSelector(".setting");
     assert.ok((await page.locator(".settings h3:visible").count()) >= 3);
+    assert.equal(await page.textContent(".settings h3"), "Health");
+    assert.equal(await page.textContent('[data-setting="health.unsafe_after"] .state'), "", "a default is not shown as changed");
     assert.ok(await page.locator('[name="network.graph.nodes_max"]').isHidden(), "advanced settings are collapsed");
     const values = await page.locator(".setting input").evaluateAll((all) => all.map(({ value }) => value));
     assert.doesNotMatch(`${await page.textContent(".settings")} ${values.join(" ")}`, /\d{8}/, "no raw byte counts");

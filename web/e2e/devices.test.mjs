@@ -203,7 +203,7 @@ test("a conflict is resolved on the dashboard, and an undo elsewhere ends its al
   await visit.tab("dashboard");
   for (const name of names) rmSync(join(theirs, name));
   await until("the files are deleted here", () => !names.some((name) => existsSync(join(mine, name))), SYNC_MS);
-  const alert = page.locator("[data-attention=problem] [data-fix=restore]");
+  const alert = page.locator("#dash-attention [data-problem] [data-fix=restore]");
   await alert.waitFor();
   await five.bob.ask("folder", "restore", theirs);
   await alert.waitFor({ state: "detached" });

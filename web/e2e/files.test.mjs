@@ -83,6 +83,7 @@ test("a transfer is stopped after a question, and a file shared on the page is g
   await visit.tab("files");
   await page.click("[name=share-path]");
   await page.locator("form[name=share] [name=path]").fill(mine);
+  await page.selectOption("dialog [name=to]", "*");
   await page.locator("form[name=share] button[type=submit]").click();
   const shared = await until("node pieces has it", async () => (await five.alice.json("pieces")).pieces.find((file) => file.name === "notes.txt"));
   const out = join(five.home, "copy.txt");
@@ -170,6 +171,7 @@ test("a file that the browser has copied is forgotten with its copy", world.page
   const chooser = page.waitForEvent("filechooser");
   await page.click("[name=choose-files]");
   await (await chooser).setFiles({ name: "ticket.pdf", mimeType: "application/pdf", buffer: Buffer.alloc(70_000, 7) });
+  await page.selectOption("dialog [name=to]", "*");
   await page.click("dialog [type=submit]");
   const row = page.locator(".file", { hasText: "ticket.pdf" });
   await row.waitFor();

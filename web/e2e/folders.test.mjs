@@ -37,7 +37,7 @@ test("a folder is added, joined through a letter, and a deleted file comes back 
 
   rmSync(join(theirs, "todo.txt"));
   await until("it is deleted here, too", () => !existsSync(join(mine, "todo.txt")), SYNC_MS);
-  await folder.locator("summary").click();
+  await folder.locator("> details > summary").click();
   await page.locator('[data-trashed$="todo.txt"] .restore').click();
   await until("it is back", () => existsSync(join(mine, "todo.txt")), SYNC_MS);
   assert.equal(readFileSync(join(mine, "todo.txt"), "utf8"), "buy milk\n");

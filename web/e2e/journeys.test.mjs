@@ -114,6 +114,7 @@ async function journeys(visit, t, five, name) {
   await page.locator(".thread .back").click();
 
   const { listen } = await five.carol.json("status");
+  if (await page.isVisible("#show-controls")) await click("#show-controls");
   await click("#connect");
   await type("form[name=connect] [name=addr]", listen[0]);
   await step(() => page.keyboard.press("Enter"));

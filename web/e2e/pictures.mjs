@@ -30,7 +30,7 @@ async function photograph(browser, { alice }, theme) {
   const visit = await Visit.open(browser, { origin: alice.origin, dark: theme === "dark", height: 840 });
   const { page } = visit;
   await visit.enter(await alice.link());
-  for (const shown of ['#summary:has-text("3 of 3 folders")', "#dash-changes li >> nth=3", "[data-attention=offer]", ':text("The backup has finished.")']) {
+  for (const shown of ["#health[data-kind=safe]", '#summary:has-text("3 of 3 folders")', "#dash-changes li >> nth=3", "[data-attention=offer]", ':text("The backup has finished.")']) {
     await page.waitForSelector(shown);
   }
   await page.screenshot({ path: `${IMAGES}page-${theme}.png`, animations: "disabled" });

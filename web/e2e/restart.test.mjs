@@ -46,9 +46,12 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     await page.click(`[data-peer="${five.bob.id}"][data-state=alive]`);
     await page.click("[data-action=open]");
     const link = await page.getAttribute("dialog a", "href");
+    assert.equal(await page.locator("#remote").count(), 0);
     await page.goto("about:blank");
     visit.origin = new URL(link).origin;
     await visit.enter(link);
+    assert.equal(await page.innerText("#remote"), "You are controlling bob remotely");
+    assert.equal(await page.title(), "bob (remote) · kith");
     await restartWithNewDirectory(visit, five.bob, `restart-remote-${screen}`);
     await visit.tab("peers");
     await page.click(`[data-peer="${five.carol.id}"]`);

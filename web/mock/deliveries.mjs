@@ -10,7 +10,7 @@ export function deliveries(world, who) {
     return { with: id, label, online: true, message: letter.id, at_ms, file_id, name, bytes, bytes_done: state === "received" ? bytes : 0, state, why, refused: false, ticket: letter.to ? null : ticket };
   });
   return {
-    sent: world.outbox.flatMap((letter) => of(letter, letter.to, letter.created_ms, letter.state === "read" ? "received" : "waiting")).toReversed(),
+    sent: world.outbox.flatMap((letter) => of(letter, letter.to, letter.created_ms, { read: "received", expired: "failed" }[letter.state] ?? "waiting")).toReversed(),
     incoming: world.inbox.flatMap((letter) => of(letter, letter.from, letter.received_ms, "waiting")),
     download_dir: "/home/alice/Downloads",
   };

@@ -8,7 +8,7 @@ const setting = (key, group, title, summary, value, more = {}) =>
 const FLAG = { choices: ["true", "false"] };
 const RATE = { bytes: true, unit: "bytes_per_second" };
 const SETTINGS = [
-  setting("label", "General", "Device name", "The name that other devices show.", "alice", { restart: true, origin: "config/network/alice.toml:3", default: "" }),
+  setting("label", "Network", "Device name", "The name that other devices show.", "alice", { restart: true, origin: "config/network/alice.toml:3", default: "" }),
   setting("network.secret", "Network", "Network secret", "Only devices that know it can connect.", "(secret)", { advanced: true, fixed: "secrets are not shown: write it into your settings file" }),
   setting("network.trust", "Network", "Trust", "Which devices may connect.", "open", { choices: ["open", "pinned-only"] }),
   setting("network.discovery.mdns", "Network", "Local discovery", "Find devices on the local network.", "false", FLAG),
@@ -34,6 +34,7 @@ export async function answer(world, method, path, asked, query) {
   if (ofMembers) return ofMembers;
   if (method === "GET") {
     if (head === "status") return [200, world.status()];
+    if (head === "health") return [200, world.health.network()];
     if (head === "graph") return [200, { self: world.me, nodes: [...world.nodes.values()], links: [...world.links.values()], changed_ms: 0 }];
     if (head === "peers") return [200, { peers: peers(world) }];
     if (head === "transfers") return [200, { transfers: [...world.transfers.values()], sent: deliveries(world).sent }];
@@ -78,6 +79,7 @@ export async function answer(world, method, path, asked, query) {
   }
   if (head === "uploads" && method === "DELETE") return [204, {}];
   if (method === "POST") {
+    if (path === "problems/mute") return [200, world.health.mute(asked)];
     if (path === "deliveries/receive") return begin(world, "get", asked);
     if (path === "tickets/parse") return [200, { results: asked.texts.map(parsed) }];
     if (head === "invitation") return [200, { line: `kithjoin1${"bkq4z2ypa7m".repeat(12)}`, network: "home", has_secret: true, addrs: ["192.0.2.1:8010"], reachable: true, known_only: false, private_only: false }];

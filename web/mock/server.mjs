@@ -7,6 +7,7 @@ import { readFile } from "node:fs/promises";
 import { extname, join, normalize } from "node:path";
 import { parseArgs } from "node:util";
 import { World } from "./world.mjs";
+import { Health } from "./health.mjs";
 import { Membership } from "./members.mjs";
 import { answer } from "./routes.mjs";
 
@@ -34,6 +35,7 @@ const world = new World({
   offline: Number(flags.offline),
 });
 world.membership = new Membership(world);
+world.health = new Health(world);
 const streams = new Set();
 let pageKey = "feed".repeat(16);
 
@@ -113,6 +115,7 @@ const server = createServer(async (request, response) => {
 });
 
 function mock(action, body) {
+  if (action === "problem") return world.health.add(body);
   if (action === "forget-session") pageKey = "x" + pageKey;
   else if (action === "drop-streams") for (const stream of streams) stream.destroy();
   else return world.act(action, body);

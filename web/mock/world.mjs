@@ -138,7 +138,8 @@ export class World {
     this.transfers.set(2, { ...base, transfer: 2, kind: "get", phase: "fetching", name: "film.mkv", path: "/srv/film.mkv", bytes: 1_073_741_824, bytes_done: 440_401_920, pieces: 1024, pieces_done: 420, bytes_per_second: 8_400_000, eta_s: 75, bottleneck: "rate of the peers", sources: [source(bob, 290, 5_200_000), source(carol, 130, 3_200_000, 1)].filter((s) => s.id) });
     this.transfers.set(3, { ...base, transfer: 3, kind: "get", phase: "seeking", file_id: null, name: "", path: "/srv", bytes: 0, bytes_done: 0, pieces: 0, pieces_done: 0, bytes_per_second: 0, eta_s: null, bottleneck: "no holder in reach", ticket: null });
     this.transfers.set(4, { ...base, transfer: 4, kind: "get", phase: "failed", name: "backup.zip", path: "/srv/backup.zip", bytes: 52_428_800, bytes_done: 10_485_760, pieces: 50, pieces_done: 10, bytes_per_second: 0, eta_s: null, problem: "/srv/backup.zip is there already; get it with force, or name another place" });
-    const shared = (name, more) => ({ name, path: `/home/alice/${name}`, state: "up_to_date", receive_only: false, files: 1204, bytes: 325_058_560, wanted: 0, conflicts: 0, with: [bob, carol].filter(Boolean).map((id) => ({ id, label: this.nodes.get(id).label })), changed_ms: Date.now() - 200_000, problem: null, ticket: folderTicketOf(name), ...more });
+    const safety = { copies: 3, only_here: 0, only_here_since_ms: null, only_here_paths: [], has_backup: true, backup_ms: Date.now() - 200_000 };
+    const shared = (name, more) => ({ name, path: `/home/alice/${name}`, state: "up_to_date", receive_only: false, files: 1204, bytes: 325_058_560, wanted: 0, conflicts: 0, with: [bob, carol].filter(Boolean).map((id) => ({ id, label: this.nodes.get(id).label })), changed_ms: Date.now() - 200_000, problem: null, ticket: folderTicketOf(name), safety, ...more });
     this.folders = [
       shared("notes", { conflicts: 1, left_out: ["old\nlist.txt: its name cannot be shared: it has a control character in it (U+000A)"] }),
       shared("photos", { state: "syncing", wanted: 20_380, files: 61_204, bytes: 214_748_364_800, problem: "2026/a:b.jpg: this disk does not take the name", waiting: ["2026/a:b.jpg: this disk does not take the name", "2026/c:d.jpg: this disk does not take the name"] }),
@@ -167,9 +168,7 @@ export class World {
 
   status() {
     const alive = [...this.nodes.values()].filter((node) => node.state === "alive");
-    const problems = this.folders.flatMap(({ name, notices = [] }) => notices.map(({ text }) => `folder ${name}: ${text}`));
-    if (alive.length < this.nodes.size) problems.push("203.0.113.7:8080 cannot be dialled: connection refused");
-    return { id: this.me, label: this.nodes.get(this.me).label, version: "0.5.0", uptime_s: Math.floor((Date.now() - this.started) / 1000) + 4000, listen: ["0.0.0.0:8080"], state_dir: "profiles/alice", nodes_alive: alive.length, links: this.linksOf(this.me).length + this.carried.size, handshakes: 0, joined: true, health: problems.length ? "degraded" : "ok", problems, counters: {}, router: { addr: "192.168.1.1", public: "203.0.113.9:8080", protocol: "pcp" } };
+    return { id: this.me, label: this.nodes.get(this.me).label, version: "0.5.0", uptime_s: Math.floor((Date.now() - this.started) / 1000) + 4000, listen: ["0.0.0.0:8080"], state_dir: "profiles/alice", nodes_alive: alive.length, links: this.linksOf(this.me).length + this.carried.size, handshakes: 0, joined: true, ...this.health.status(), counters: {}, router: { addr: "192.168.1.1", public: "203.0.113.9:8080", protocol: "pcp" } };
   }
 
   linksOf(id) {
@@ -227,6 +226,10 @@ export class World {
   act(action, { node, text, over, name }) {
     if (action === "folder-ticket") return { ticket: folderTicketOf(name) };
     if (action === "file-ticket") return { ticket: ticketOf(idOf(name), 13_000_000) };
+    if (action === "unsent") {
+      this.outbox.unshift({ ...this.outbox[0], id: idOf(name).slice(0, 32), text: ticketOf(idOf(name), 1000), state: "expired" });
+      return {};
+    }
     if (action === "empty") {
       Object.assign(this, { folders: [], inbox: [], outbox: [] });
       this.membership.offers = [];

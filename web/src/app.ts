@@ -3,7 +3,7 @@
 import type { Choice } from "./devices/choices";
 import type { Picture } from "./network/picture";
 import type { Offline } from "./offline";
-import type { Member } from "./shapes";
+import type { DeviceHealth, Folder, Member } from "./shapes";
 import type { Store } from "./store";
 import type { Uploads } from "./uploads";
 import type { Written } from "./written";
@@ -18,6 +18,11 @@ export interface App {
   devices: () => Choice[];
   /** A device's entry in the member list. */
   member: (id: string) => Member | undefined;
+  /** What is known of a device's health. */
+  report: (id: string) => DeviceHealth | undefined;
+  folder: (path: string) => Folder | undefined;
+  /** Fetches the problems and the folders at once, after an action that changes them. */
+  reload: () => void;
   offline: Offline;
   /** The texts of letters sent from this page. The daemon only keeps them encrypted. */
   written: Written;

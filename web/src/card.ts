@@ -1,20 +1,25 @@
-// The card of a node: details, route, evidence and actions.
+// The card of a node: problems, details, route, evidence and actions.
 
 import { get, Refused } from "./api";
 import type { App } from "./app";
 import { actionGroups, type Device } from "./devices/actions";
-import { byId, h, setAttr, setText } from "./dom";
+import { byId, h, setText } from "./dom";
+import { fillProblems, problemList } from "./health/list";
+import { ofDevice } from "./health/problems";
+import { reportLine } from "./health/report";
+import { deviceVerdict } from "./health/verdict";
 import { icon } from "./icons";
 import { standingOf } from "./members/standing";
 import { LIST_STATES, memberFacts } from "./members/words";
 import type { Polled } from "./poll";
 import type { Link, Members, Path, Peers, Why } from "./shapes";
+import { fillVerdict } from "./panels/parts";
 import type { Ports } from "./panels/ports";
 import { indirectOf, reachOf, routerOf } from "./reach";
 import { tagsOf } from "./search";
 import { linkKey, type State } from "./store";
 import { copy } from "./toast";
-import { ago, nameOf, rtt, stateName, time, visible } from "./words";
+import { ago, nameOf, rtt, time, visible } from "./words";
 
 /** Most entries of evidence. */
 const EVIDENCE_MAX = 30;
@@ -25,7 +30,9 @@ export class Card {
   #id = "";
   #element = byId("card");
   #name = h("h2", { class: "peer" });
-  #state = h("span", { class: "pill" });
+  #state = h("span");
+  #report = h("p", { class: "numbers report" });
+  #problems = problemList();
   #facts = h("dl");
   #way = h("p", { class: "way" });
   #evidence = h("ul", { class: "evidence" });
@@ -43,6 +50,8 @@ export class Card {
         this.#name, this.#state,
         h("button", { type: "button", class: "icon", "aria-label": "Close", title: "Close (Esc)", onclick: () => app.choose("") }, icon("close")),
       ),
+      this.#report,
+      this.#problems,
       this.#buttons,
       this.#facts,
       this.#way,
@@ -102,8 +111,11 @@ export class Card {
     const self = this.#id === state.me;
     setText(this.#name, name);
     const word = node?.state ?? peer?.state ?? "unknown";
-    setText(this.#state, self ? "this device" : stateName(word));
-    setAttr(this.#state, "data-kind", word);
+    const report = this.app.report(this.#id);
+    const problems = ofDevice(state.status, this.#id);
+    fillVerdict(this.#state, deviceVerdict(word, report, problems));
+    setText(this.#report, [self && "this device", reportLine(report)].filter(Boolean).join(" · "));
+    fillProblems(this.#problems, this.app, problems, "device");
     const link = this.#link(state);
     const dialled = link ? link.from === state.me : peer?.direction === "out";
     const direction = dialled ? "outgoing" : "incoming";
@@ -124,7 +136,7 @@ export class Card {
     if (member) facts.push(["Role", [member.role, member.state && LIST_STATES[member.state], memberFacts(member, state.me)].filter(Boolean).join(" · ")]);
     const marks = [peer?.pinned && "pinned", peer?.banned && "banned"].filter(Boolean).join(", ");
     if (marks) facts.push(["Trust", marks]);
-    if (peer?.problem) facts.push(["Problem", visible(peer.problem, 300)]);
+    if (peer?.problem) facts.push(["Last attempt", visible(peer.problem, 300)]);
     this.#fill(facts);
     const listed = member && this.members.value ? { role: member.role, standing: standingOf(this.members.value) } : null;
     this.#actions({ id: this.#id, name, isSelf: self, isConnected: link !== undefined, isPinned: peer?.pinned ?? false, isBanned: peer?.banned ?? false, listed });

@@ -4,6 +4,7 @@ import "./style/page.css";
 import "./style/network.css";
 import "./style/panels.css";
 import "./style/dashboard.css";
+import "./style/health.css";
 import { whenOver } from "./api";
 import type { App } from "./app";
 import { Card } from "./card";
@@ -13,6 +14,7 @@ import { byId } from "./dom";
 import { shutLeft, shutOut, shutOver } from "./gate";
 import { help, listen } from "./keyboard";
 import { Offline } from "./offline";
+import { read } from "./operations";
 import { filesPanel } from "./panels/files";
 import { foldersPanel } from "./panels/folders";
 import { lettersPanel } from "./panels/letters";
@@ -27,15 +29,15 @@ import { RestartBanner } from "./restart";
 import { go } from "./route";
 import { searchBox } from "./search";
 import { enter, keyInAddress, leave } from "./session";
-import type { Folders, Members, Peers } from "./shapes";
+import type { DeviceHealth, Folders, Members, NetworkHealth, Peers } from "./shapes";
 import { StatusLine } from "./status";
 import { Store } from "./store";
 import { follow } from "./stream";
 import { Tabs } from "./tabs";
 import { followTheme, switchTheme } from "./theme";
-import { tellNews } from "./toast";
+import { failed, tellNews } from "./toast";
 import { together } from "./together.js";
-import { topControls } from "./tools";
+import { focusSearch, topControls } from "./tools";
 import { Uploads } from "./uploads";
 import { Written } from "./written";
 
@@ -43,6 +45,7 @@ function build(store: Store, left: AbortController): void {
   /** Redraws after a change that is not in the store. */
   const refresh = (): void => tabs.update(store.state, store.state);
   const watched = (...names: string[]) => (): boolean => tabs.isShown(...names) && !document.hidden;
+  let reports = new Map<string, DeviceHealth>();
   const app: App = {
     store,
     offline: new Offline(),
@@ -52,6 +55,12 @@ function build(store: Store, left: AbortController): void {
     chosen: "",
     devices: () => choicesOf(store.state, peers.value?.peers ?? [], members.value?.members ?? []),
     member: (id) => members.value?.members.find((member) => member.id === id),
+    report: (id) => reports.get(id),
+    folder: (path) => folders.value?.folders.find((folder) => folder.path === path),
+    reload: () => {
+      void folders.now();
+      read("status", {}).then((data) => store.push({ name: "status", data }), failed);
+    },
     fold: (shown) => {
       app.offline.shown = shown;
       app.offline.update(store.state);
@@ -66,6 +75,7 @@ function build(store: Store, left: AbortController): void {
       app.chosen = id;
       app.picture?.select(id);
       card.open(id);
+      health.stale();
       refresh();
     },
     showTab: go,
@@ -77,7 +87,15 @@ function build(store: Store, left: AbortController): void {
   };
   const peers = new Polled<Peers>("peers", () => !document.hidden, showDevices);
   const members = new Polled<Members>("members", () => !document.hidden, showDevices);
-  const folders = new Polled<Folders>("folders", watched("dashboard", "folders"), refresh);
+  const health = new Polled<NetworkHealth>("health", () => !document.hidden && (tabs.isShown("dashboard", "peers") || app.chosen !== ""), ({ devices }) => {
+    reports = new Map(devices.map((device) => [device.id, device]));
+    showDevices();
+  });
+  // In every view, because the header says if changes are only here.
+  const folders: Polled<Folders> = new Polled<Folders>("folders", () => !document.hidden, (value) => {
+    status.update(store.state, value.folders);
+    if (tabs.isShown("dashboard", "folders")) refresh();
+  });
   const ports = new Ports(() => tabs.isShown("peers"));
   const card = new Card(app, peers, members, ports);
   const restart = new RestartBanner();
@@ -87,9 +105,9 @@ function build(store: Store, left: AbortController): void {
   });
   const network = networkPanel(app, peers, () => card.focus());
   const panels = [
-    dashboardPanel(app, { folders, peers, letters }),
+    dashboardPanel(app, { folders, health, letters }),
     foldersPanel(app, folders),
-    peersPanel(app, peers, members, ports),
+    peersPanel(app, { peers, members, health }, ports),
     letters,
     filesPanel(app, watched("files")),
     { ...network, sections: { title: "Graph", others: [relaysPanel(app, watched("relays")), logPanel(app)] } },
@@ -107,7 +125,7 @@ function build(store: Store, left: AbortController): void {
   const status = new StatusLine(controls, () => store.state);
   followTheme(repaint);
   listen(() => ({
-    "/": () => byId("search").focus(),
+    "/": focusSearch,
     "?": help,
     Escape: () => {
       const graph = network.graph();
@@ -130,7 +148,9 @@ function build(store: Store, left: AbortController): void {
   });
   store.listen((state, before) => {
     app.offline.update(state);
-    status.update(state);
+    // The status comes every 2 seconds.
+    if (state.status !== before.status) for (const list of [folders, health]) list.stale();
+    status.update(state, folders.value?.folders);
     tabs.update(state, before);
     card.update(state, before);
     if (state.stream === "live" && before.stream !== "live") void restart.refresh();

@@ -1,5 +1,6 @@
 // Nodes that have been gone for a while. Picture and table leave them out, and say how many there are.
 
+import { isNote, listOf } from "./health/problems";
 import type { NodeRow } from "./shapes";
 import type { State } from "./store";
 
@@ -42,15 +43,16 @@ export class Offline {
     return new Set([...this.#removed.keys(), ...(this.shown ? [] : this.#gone)]);
   }
 
-  /** Looks again who is gone. Returns whether that has changed. */
-  update({ nodes, whole, me }: State, now = Date.now()): boolean {
+  /** Looks again who is gone; a device with a problem stays in sight. Returns whether that has changed. */
+  update({ nodes, whole, me, status }: State, now = Date.now()): boolean {
     if (!whole) return false;
     const before = [...this.#gone, ...this.#removed.keys()].join();
+    const troubled = new Set(listOf(status).filter((problem) => !isNote(problem)).map(({ device }) => device.id));
     for (const [id, since] of this.#removed) {
       const node = nodes.get(id);
-      if (!node || !isDead(node) || node.since_ms !== since) this.#removed.delete(id);
+      if (!node || !isDead(node) || node.since_ms !== since || troubled.has(id)) this.#removed.delete(id);
     }
-    const gone = goneOf(nodes.values(), now).filter(({ id }) => id !== me && !this.#removed.has(id));
+    const gone = goneOf(nodes.values(), now).filter(({ id }) => id !== me && !troubled.has(id) && !this.#removed.has(id));
     this.#gone = new Set(gone.map(({ id }) => id));
     return before !== [...this.#gone, ...this.#removed.keys()].join();
   }

@@ -1,6 +1,9 @@
-// The status line: identity and health of the node, and state of the connection.
+// The status line: identity of the node, health of the network, and state of the connection.
 
+import { isRemote } from "./devices/web-ui";
 import { byId, h, setAttr, setText } from "./dom";
+import { networkVerdict } from "./health/verdict";
+import type { Folder } from "./shapes";
 import type { State } from "./store";
 import { copy } from "./toast";
 import { count, short, span, visible } from "./words";
@@ -13,20 +16,22 @@ export class StatusLine {
   #health = h("a", { id: "health", class: "pill", href: "#/", hidden: true });
   #nodes = h("span", { id: "nodes-alive" });
   #up = h("span", { id: "uptime", class: "wide-only" });
+  #remote = h("p", { id: "remote", class: "peer" });
   #name = "kith";
   #unread = 0;
   #stream = h("span", { id: "stream", class: "stream" });
 
-  constructor(controls: Node, state: () => State) {
+  constructor(controls: Node[], state: () => State) {
     this.#id.addEventListener("click", () => void copy(state().me, "Device ID"));
     byId("status").append(
-      h("h1", { class: "brand" }, h("img", { src: "/kith.svg", alt: "", width: 22, height: 22 }), "kith"),
+      h("h1", { class: "brand" }, h("img", { src: "/kith.svg", alt: "", width: 22, height: 22 }), h("span", {}, "kith")),
       h("span", { class: "who" }, this.#label, this.#id),
       this.#health,
       h("span", { class: "facts" }, this.#nodes, this.#up),
       this.#stream,
-      controls,
+      ...controls,
     );
+    if (isRemote()) byId("status").prepend(this.#remote);
   }
 
   /** Shows the number of unread letters in the title of the window. */
@@ -36,20 +41,21 @@ export class StatusLine {
     if (document.title !== title) document.title = title;
   }
 
-  update({ status, me, stream, trouble, nodes }: State): void {
+  update({ status, me, stream, trouble, nodes }: State, folders: readonly Folder[] | undefined): void {
     setAttr(this.#stream, "data-stream", stream);
     setText(this.#stream, WORDS[stream]);
     setAttr(this.#stream, "title", trouble || null);
     const label = visible(status?.label ?? nodes.get(me)?.label ?? "");
     setText(this.#label, label || "unnamed");
     setText(this.#id, short(me));
-    this.#name = label ? `${label} · kith` : "kith";
+    setText(this.#remote, `You are controlling ${label || short(me)} remotely`);
+    this.#name = label ? `${label}${isRemote() ? " (remote)" : ""} · kith` : "kith";
     this.count(this.#unread);
     if (!status) return;
-    const problems = status.problems ?? [];
+    const { words, tone } = networkVerdict({ status, stream }, folders);
     this.#health.hidden = false;
-    setAttr(this.#health, "data-health", status.health);
-    setText(this.#health, status.health === "ok" ? "healthy" : count(problems.length, "problem"));
+    setAttr(this.#health, "data-kind", tone);
+    setText(this.#health, words);
     setText(this.#nodes, `${count(status.nodes_alive, "device")} online`);
     setText(this.#up, `up ${span(status.uptime_s)}`);
     setAttr(this.#up, "title", `kith ${visible(status.version)}`);

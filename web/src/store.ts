@@ -175,7 +175,7 @@ export function reduce(before: State, events: readonly Event[]): State {
     tell(`node ${row.id}`);
     if (!next.whole || old?.state === row.state || row.id === next.me) return;
     if (row.state === "suspect" || row.state === "unknown") return;
-    say(`${nameOf(row)} is ${stateName(row.state)}`, row.state === "failed" || row.state === "unreachable");
+    say(`${nameOf(row)} is ${stateName(row.state)}`);
   }
 
   function transfer(row: Transfer): void {

@@ -1,7 +1,7 @@
 // The controls in the header.
 
 import { shout } from "./actions";
-import { button, h } from "./dom";
+import { button, byId, h } from "./dom";
 import { icon, type IconName } from "./icons";
 import { failed } from "./toast";
 
@@ -18,8 +18,18 @@ export const addDevice = (): void => void import("./invite").then((part) => part
 export const tool = (id: string, words: string, sign: IconName, click: () => void): HTMLElement =>
   button(icon(sign), "icon", click, { id, title: words, "aria-label": words });
 
-export function topControls({ search, theme, help, leave }: Controls): HTMLElement {
-  return h("span", { class: "controls" },
+/** On a narrow screen, the controls are hidden behind one button. */
+const expand = (isOpen: boolean): void => byId("show-controls").setAttribute("aria-expanded", String(isOpen));
+
+export function focusSearch(): void {
+  expand(true);
+  byId("search").focus();
+}
+
+export function topControls({ search, theme, help, leave }: Controls): HTMLElement[] {
+  const opener = tool("show-controls", "Search and tools", "more", () => expand(opener.ariaExpanded !== "true"));
+  opener.ariaExpanded = "false";
+  const controls = h("span", { class: "controls" },
     search,
     button("Add device", "", addDevice, { id: "connect" }),
     tool("shout", "Broadcast", "shout", shout),
@@ -27,4 +37,5 @@ export function topControls({ search, theme, help, leave }: Controls): HTMLEleme
     tool("help", "Keyboard shortcuts (?)", "help", help),
     tool("leave", "Sign out", "leave", leave),
   );
+  return [opener, controls];
 }

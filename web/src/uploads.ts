@@ -2,8 +2,8 @@
 
 import { post, put, Refused, remove } from "./api";
 import type { App } from "./app";
-import { optionalRecipientField } from "./devices/picker";
-import { formDialog, textIn } from "./dialog";
+import { audienceField, recipientIn } from "./devices/picker";
+import { formDialog } from "./dialog";
 import { button, byId, h, keyed, partOf, setText } from "./dom";
 import { bar, fillBar } from "./panels/parts";
 import { sendWhenShared } from "./send";
@@ -21,7 +21,7 @@ const TRIES_MAX = 6;
 interface Handed {
   number: number;
   file: File;
-  /** Who gets it; empty: nobody yet. */
+  /** Who gets it; empty: every device with its ticket. */
   to: string;
   done: number;
   /** Its number at the daemon, once it has begun. */
@@ -63,8 +63,8 @@ export class Uploads {
     const app = this.#app as App;
     const title = files.length === 1 ? `Share ${visible(files[0]?.name, 80)}` : `Share ${files.length} files`;
     const words = `${size(files.reduce((sum, file) => sum + file.size, 0))} will be uploaded to the device that runs kith.`;
-    formDialog(title, words, [optionalRecipientField(app)], "Share", async (data) => {
-      const to = textIn(data, "to");
+    formDialog(title, words, [audienceField(app)], "Share", async (data) => {
+      const to = recipientIn(data);
       this.#give(files, to, app.devices().find(({ id }) => id === to)?.name ?? to);
     }, "share files");
   }

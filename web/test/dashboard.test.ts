@@ -4,24 +4,19 @@ import { deletedFiles } from "../src/folders/listing";
 import { pathIn, progressOf } from "../src/folders/words";
 import type { SentFile } from "../src/previews";
 import { addressOf, routeOf } from "../src/route";
-import type { FileRow, Folder, PathVersion, Status, Transfer } from "../src/shapes";
+import type { Delivery, FileRow, PathVersion, Transfer } from "../src/shapes";
 import { EMPTY } from "../src/store";
 
-const NOTHING: Facts = { state: EMPTY, folders: [], offers: [], conversations: [], preview: () => "", sent: [] };
-const withProblems = (...problems: string[]): Facts["state"] => ({ ...EMPTY, status: { problems } as Status });
+const NOTHING: Facts = { state: EMPTY, folders: [], offers: [], conversations: [], preview: () => "", sent: [], outgoing: [], handled: [] };
 const labels = (facts: Partial<Facts>): string[][] => attention({ ...NOTHING, ...facts }).map(({ remedies }) => remedies.map(({ label }) => label));
 
-it("gives every problem a button, also one that the page does not know", () => {
-  const state = withProblems("bob uses another member list", "no link to any peer", "something new");
-  expect(labels({ state })).toEqual([["Show devices"], ["Show devices"], ["Show log"]]);
-  const notices = [{ kind: "other", problem: true, text: "new", fixes: [{ action: "other", effect: "do it", command: "" }] }];
-  expect(labels({ folders: [{ name: "a", notices } as Folder] })).toEqual([["Show details"]]);
-});
-
-it("lists a folder's problem once, and no notice that is only information", () => {
-  const fixes = [{ action: "revert", effect: "revert", command: "" }, { action: "confirm", effect: "confirm", command: "" }];
-  const notices = [{ kind: "held", problem: true, text: "held", fixes }, { kind: "polling", problem: false, text: "polling", fixes: [] }];
-  expect(labels({ state: withProblems("folder a: held; run it"), folders: [{ name: "a", notices } as Folder] })).toEqual([["Revert", "Confirm"]]);
+it("lists a sent file that failed until it is sent again, dismissed or a month old", () => {
+  const file = { with: "b", label: "bob", name: "cv.txt", message: "1", file_id: "f", state: "failed", at_ms: Date.now() } as Delivery;
+  expect(attention({ ...NOTHING, outgoing: [file] })).toMatchObject([{ title: "cv.txt was not received by bob" }]);
+  expect(labels({ outgoing: [file, { ...file, message: "2", state: "waiting" }] })).toEqual([]);
+  expect(labels({ outgoing: [file, { ...file, message: "2", state: "waiting", with: "c" }] })).toEqual([["Show files", "Dismiss"]]);
+  expect(labels({ outgoing: [file], handled: ["1f"] })).toEqual([]);
+  expect(labels({ outgoing: [{ ...file, at_ms: Date.now() - 31 * 86_400_000 }] })).toEqual([]);
 });
 
 it("offers a file that was sent until its download has started", () => {

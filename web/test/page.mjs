@@ -75,14 +75,15 @@ const tests = {
   async "the dashboard comes first, without the graph, and each item has the button that resolves it"() {
     const { page, act, odd } = await enter(["--still"]);
     const item = (kind) => page.locator(`[data-attention=${kind}]`);
-    await item("problem").waitFor();
+    const problem = page.locator("#dash-attention [data-problem]");
+    await problem.waitFor();
     assert.deepEqual((await page.getByRole("tab").allTextContents()).slice(0, 2), ["Dashboard", "Folders"]);
     assert.deepEqual(await page.evaluate(() => performance.getEntriesByType("resource").filter(({ name }) => name.includes("graph"))), []);
     await page.click('#dash-attention button:text-is("Show all 7")');
     assert.equal(await page.getAttribute('[data-summary$="photos"] .bar', "aria-valuenow"), "75");
-    assert.equal(await item("problem").count(), 1, "a folder's problem is not repeated from the status");
+    assert.equal(await problem.count(), 1, "a folder's problem is not repeated from its notices");
     await page.click("[data-fix=dismiss]");
-    await item("problem").waitFor({ state: "detached" });
+    await problem.waitFor({ state: "detached" });
     await page.click('[data-attention=offer]:has-text("scans") [data-fix=decline]');
     await drawn(page, "[data-attention=offer]", 2);
     await item("conflict").locator("button").click();
@@ -109,6 +110,50 @@ const tests = {
     await page.reload();
     await page.waitForSelector('[data-attention=message]:has-text("lake.jpg")');
     assert.equal(await item("file").count(), 0, "a dismissed file stays dismissed");
+    assert.deepEqual(odd, []);
+  },
+
+  async "problems are text, with the harmless remedy first; notes and muted ones are quiet"() {
+    const { page, act, link, odd } = await stand(["--still"]);
+    const markup = "<img src=x>\u202e";
+    const fixes = [{ action: "confirm", effect: "delete its files", destructive: true }, { action: "move", effect: "move it" }, { action: "other", effect: "mend it", command: "kith mend" }];
+    await act("problem", { kind: "folder-missing", severity: "critical", folder: "old disk", text: markup, remedy: `mount ${markup}`, fixes });
+    for (const text of ["one expired", "another failed"]) await act("problem", { kind: "message-failed", area: "messages", text });
+    await act("problem", { kind: "older-version", severity: "note", node: "bob", text: "it runs 0.3" });
+    await act("unsent", { name: "cv.txt" });
+    await page.goto(link);
+    await page.waitForSelector('#health[data-kind=critical]:text-is("4 problems")');
+    const missing = page.locator("[data-problem=folder-missing]");
+    assert.deepEqual(await missing.locator(".what :is(p, button)").allTextContents(),
+      ["old disk on alice began 3 d ago", "<img src=x>\\u{202e}", "Mount <img src=x>\\u{202e}", "Move it", "To mend it: kith mend", "Delete its files"]);
+    assert.equal(await missing.locator(".destructive").textContent(), "Delete its files");
+    assert.ok(await page.locator("[data-problem=older-version]").isHidden());
+    await page.click("[data-attention=unsent] [data-fix=ignore]");
+    await drawn(page, "[data-attention=unsent]", 0);
+    await missing.locator(".mute").click();
+    await page.selectOption("dialog select", "For a week");
+    await page.click("dialog [type=submit]");
+    await page.click('#dash-quiet summary:text-is("1 muted problem · 1 note")');
+    assert.match(await missing.textContent(), /muted until \d{4}-/);
+    await missing.locator(".unmute").click();
+    await page.waitForSelector('#health:text-is("4 problems")');
+    await page.click('[data-problem]:has-text("another failed") [data-fix=view]');
+    await page.waitForSelector("#panel-letters");
+    assert.deepEqual(odd, []);
+  },
+
+  async "an offline device with a problem is not folded away, and its card has its last report"() {
+    const { page, act, link, odd } = await stand(["--still", "--nodes", "20", "--offline", "9"]);
+    await act("problem", { kind: "disk-full", node: "victor", text: "the disk is full" });
+    await page.goto(link);
+    await page.waitForSelector('[data-device]:first-child:has-text("victor"):has-text("last seen")');
+    await tab(page, "peers");
+    await page.waitForSelector('.offline .fold:text-is("8 offline")');
+    assert.deepEqual(await page.locator("#panel-peers th").allTextContents(), ["Device", "Health", "Last seen", "Version", "Free space", "Connection", "RTT"]);
+    const row = page.locator('tr[data-peer]:has-text("victor")');
+    assert.match(await row.innerText(), /the disk is full\s+1 problem\s+\d+ \w+ ago\s+0\.5\.0\s+120 GiB/);
+    await row.click();
+    assert.match(await page.textContent("#card [data-problem]"), /offline, last report \d+ \w+ agoThe disk is full/);
     assert.deepEqual(odd, []);
   },
 
@@ -345,6 +390,8 @@ const tests = {
     await page.click("#tab-files");
     await page.click("[name=share-path]");
     await page.fill('form[name="share"] [name="path"]', "/srv/new.iso");
+    assert.equal(await page.locator("dialog [name=to]:invalid").count(), 1, "no recipient is preselected");
+    await page.selectOption("dialog [name=to]", "Every device (creates a ticket)");
     await page.click('form[name="share"] button[type="submit"]');
     await page.click('summary:text-is("Finished transfers")');
     await page.waitForSelector('[data-transfer]:has-text("new.iso")[data-phase="done"]');
@@ -431,6 +478,7 @@ const tests = {
       await page.locator(`${opened} [aria-label="Close"], ${opened} [aria-label="Back to the graph"]`).tap();
       await page.waitForFunction((selector) => !document.querySelector(selector), opened);
     };
+    await page.tap("#show-controls");
     for (const id of ["help", "connect", "shout"]) {
       await page.tap(`#${id}`);
       await closes("dialog[open]");
@@ -694,7 +742,7 @@ const tests = {
     assert.match(await page.locator('[data-folder="/media/disk/old"]').textContent(), /missing.*nothing in it counts as deleted/);
     assert.match(await page.locator('[data-folder="/home/alice/notes"] .files').textContent(), /^Not synced: old\\u\{?a.*control character/);
     assert.match(await page.locator('[data-folder="/home/alice/photos"] .files').textContent(), /^Pending: 2026\/c:d\.jpg: this disk/);
-    await page.click('[data-folder="/home/alice/notes"] summary');
+    await page.click('[data-folder="/home/alice/notes"] > details > summary');
     assert.match(await page.locator("[data-conflict]").textContent(), /Current.*budget\.ods.*Conflict copy.*budget\.conflict-desk/);
     await page.click("[data-conflict] .resolve");
     assert.equal(await page.locator('.diff [data-side="current"]').textContent(), "-<b>food</b>");
@@ -740,8 +788,8 @@ const tests = {
     await page.waitForSelector('dialog :text("lacks up to 41 changes")');
     await page.keyboard.press("Escape");
     await folder.locator("[data-fix=dismiss]").click();
-    await folder.locator("[data-notice]").waitFor({ state: "detached" });
-    await folder.locator("summary").click();
+    await folder.locator("[data-notice], [data-problem]").waitFor({ state: "detached" });
+    await folder.locator("> details > summary").click();
     await folder.locator(".include").click();
     await folder.locator(".include").waitFor({ state: "detached" });
     await folder.locator(".opener").click();
@@ -781,6 +829,8 @@ const tests = {
       dropped.items.add(new File(["hello"], "note.txt"));
       window.dispatchEvent(new DragEvent("drop", { dataTransfer: dropped, cancelable: true }));
     });
+    assert.equal(await page.locator("dialog [name=to]:invalid").count(), 1, "no recipient is preselected");
+    await page.selectOption("dialog [name=to]", "*");
     await page.click("dialog [type=submit]");
     const file = page.locator(".file", { hasText: "note.txt" });
     await file.waitFor();
@@ -805,7 +855,7 @@ const tests = {
     await page.keyboard.press("Tab");
     await row.locator(':text("saved")').waitFor();
     assert.equal(await row.locator("input").inputValue(), "5 MiB/s");
-    assert.deepEqual(await page.locator(".settings h3:visible").allTextContents(), ["General", "Network", "Transfers", "Messages"]);
+    assert.deepEqual(await page.locator(".settings h3:visible").allTextContents(), ["Transfers", "Messages", "Network"]);
     assert.ok(await page.locator('[name="mail.ttl"]').isHidden(), "advanced settings are collapsed");
     assert.equal(await page.inputValue('[name="mail.ttl"]'), "7 d");
     await row.locator("input").fill("nonsense");
@@ -822,7 +872,10 @@ const tests = {
 
   async "a daemon that cannot restart itself says why, and offers no restart"() {
     const { page, odd } = await enter(["--still"]);
-    await tab(page, "settings");
+    await tab(page, "peers");
+    await page.click("#this-device");
+    await page.click("[data-action=rename]");
+    await drawn(page, ".setting:not([hidden])", 1);
     await page.fill("[name=label]", "attic");
     await page.keyboard.press("Tab");
     await page.waitForSelector('#restart:has-text("cannot restart itself: it is a mock")');
@@ -843,6 +896,9 @@ const tests = {
 
   async "a phone shows all of it without scrolling sideways"() {
     const { page, node, act, odd } = await graph(["--still"], PHONE);
+    assert.ok((await page.locator("#status").boundingBox()).height < 60, "the header is one row");
+    await page.tap("#show-controls");
+    await page.waitForSelector("#leave");
     await act("log", { text: `the path ${"/srv/films/".repeat(30)} and the id ${"9dae25dc".repeat(8)}` });
     for (const name of [...VIEWS, "browser"]) {
       await tab(page, name === "browser" ? "folders" : name);

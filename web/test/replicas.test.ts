@@ -1,13 +1,11 @@
 import { expect, it } from "vitest";
-import { attention, type Facts } from "../src/dashboard/attention";
+import { actionOf } from "../src/folders/actions";
 import { memberLine } from "../src/folders/words";
 import { policyOf } from "../src/replicas/policy";
 import { resultLines } from "../src/replicas/words";
-import type { Folder, MemberProgress, ReplicaVerified } from "../src/shapes";
-import { EMPTY } from "../src/store";
+import type { MemberProgress, ReplicaVerified } from "../src/shapes";
 
 const NAS = { id: "1", label: "nas" };
-const NOTHING: Facts = { state: EMPTY, folders: [], offers: [], conversations: [], preview: () => "", sent: [] };
 
 const line = (replica: object): string => memberLine({ ...NAS, presence: "online", backlog: 2, writer: false, replica } as MemberProgress, 61_000);
 
@@ -42,8 +40,6 @@ it("reports a replica's error instead of success", () => {
 });
 
 it("has a button for each fix, but not for a command that runs on the replica", () => {
-  const notices = [["discard_removed", "keep_removed"], ["on_replica"]]
-    .map((actions) => ({ kind: "replica", problem: true, text: "", fixes: actions.map((action) => ({ action, effect: "", command: "" })) }));
-  const items = attention({ ...NOTHING, folders: [{ name: "a", notices } as Folder] });
-  expect(items.map(({ remedies }) => remedies.map(({ kind }) => kind))).toEqual([["fix", "fix"], ["view"]]);
+  const actions = (["discard_removed", "keep_removed", "on_replica"] as const).map((action) => actionOf({ action, effect: "", command: "" }));
+  expect(actions.map(Boolean)).toEqual([true, true, false]);
 });

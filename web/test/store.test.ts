@@ -101,7 +101,7 @@ describe("what comes from others", () => {
   it("is told in words that are safe to show", () => {
     const after = reduce(begun, [node(5, "alive", "\u202eevil\u0007"), node(5, "failed", "\u202eevil\u0007")]);
     expect(after.news.map((one) => one.text)).toEqual(["\\u{202e}evil\\u{7} is online", "\\u{202e}evil\\u{7} is offline"]);
-    expect(after.news.map((one) => one.grave)).toEqual([false, true]);
+    expect(after.news.map((one) => one.grave), "being offline is no problem").toEqual([false, false]);
   });
 });
 

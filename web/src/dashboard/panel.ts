@@ -3,27 +3,31 @@
 import type { App } from "../app";
 import { receive } from "../deliveries";
 import { button, h, keyed, partOf, setAttr, setText } from "../dom";
-import { actionOf, addFolder, resume } from "../folders/actions";
-import { openVersions } from "../folders/history";
+import { addFolder, resume } from "../folders/actions";
+import { openVersions } from "../folders/load";
 import { FolderOffers } from "../folders/offers";
-import { progressOf, stateWords } from "../folders/words";
+import { copiesLine, onlyHereLine } from "../folders/safety";
+import { progressOf } from "../folders/words";
+import { fillProblems, problemList } from "../health/list";
+import { isNote, listOf, needsAttention, ofDevice, ofFolder } from "../health/problems";
+import { reportLine } from "../health/report";
+import { deviceVerdict, folderVerdict, rankOf, type Verdict } from "../health/verdict";
 import type { LettersPanel } from "../panels/letters";
-import { bar, fillBar, fillPill, hint } from "../panels/parts";
+import { bar, fillBar, fillVerdict, hint } from "../panels/parts";
 import { Polled } from "../poll";
-import { reachOf } from "../reach";
 import { addressOf, go } from "../route";
-import type { Folder, FolderChange, FolderLog, Folders, NodeRow, Peers } from "../shapes";
+import type { Deliveries, Folder, FolderChange, FolderLog, Folders, NetworkHealth, NodeRow } from "../shapes";
 import type { Panel } from "../tabs";
 import { addDevice } from "../tools";
-import { ago, byName, count, lasting, nameOf, rtt, size, stateName, visible } from "../words";
+import { ago, byName, count, nameOf, size, visible } from "../words";
 import { attention, type Item, type Remedy } from "./attention";
 
 /** Most rows of each card. */
 const ROWS_MAX = 8;
-/** Most items that need attention: at first, and after the user has asked for all. */
+/** Most problems, and most other items: at first, and after the user has asked for all. */
 const ITEMS_FIRST = 4;
 const ITEMS_MAX = 200;
-/** The ids of waiting files that the user has downloaded or dismissed in this browser. */
+/** The ids of the files that the user has downloaded or dismissed in this browser. */
 const HANDLED = "kith-handled-files";
 const HANDLED_MAX = 200;
 
@@ -31,7 +35,7 @@ const handled = (): string[] => localStorage.getItem(HANDLED)?.split(" ") ?? [];
 
 interface Sources {
   folders: Polled<Folders>;
-  peers: Polled<Peers>;
+  health: Polled<NetworkHealth>;
   letters: LettersPanel;
 }
 
@@ -42,11 +46,15 @@ const box = (name: string, title: string, tool: Node | null, ...content: Node[])
 const row = (title: HTMLElement, ...side: HTMLElement[]): HTMLElement =>
   h("li", {}, h("div", { class: "what" }, title, h("p", { class: "numbers peer" })), ...side);
 
-export function dashboardPanel(app: App, { folders, peers, letters }: Sources): Panel {
+export function dashboardPanel(app: App, { folders, health, letters }: Sources): Panel {
   const changed = (): void => void folders.now();
   const offers = new FolderOffers(changed);
-  const folderAt = (path: string): Folder | undefined => folders.value?.folders.find((folder) => folder.path === path);
+  const verdictOfFolder = (folder: Folder): Verdict => folderVerdict(folder, ofFolder(app.store.state.status, folder.path));
+  const verdictOfDevice = ({ id, state }: NodeRow): Verdict => deviceVerdict(state, app.report(id), ofDevice(app.store.state.status, id));
   const summary = h("p", { id: "summary", class: "muted" });
+  const urgentList = problemList();
+  const quietList = problemList();
+  const quietBox = h("details", { id: "dash-quiet", class: "box" }, h("summary"), quietList);
   const itemList = h("ul");
   const folderList = h("ul");
   const deviceList = h("ul");
@@ -67,46 +75,50 @@ export function dashboardPanel(app: App, { folders, peers, letters }: Sources): 
     hint("Create an invitation, then run one command on the other device."),
     button("Invite a device", "primary", addDevice, { name: "first-device" }));
   const noChanges = hint("No changes yet.");
-  const itemBox = box("attention", "Needs attention", moreItems, itemList);
+  const itemBox = box("attention", "Needs attention", moreItems, urgentList, itemList);
   const changeBox = box("changes", "Recent changes", null, noChanges, changeList);
-  const element = h("div", {}, summary, itemBox,
+  const element = h("div", {}, summary, itemBox, quietBox,
     h("div", { class: "columns" },
       box("folders", "Folders", moreFolders, noFolders, folderList),
       box("devices", "Devices", moreDevices, noDevices, deviceList)),
     changeBox);
-  const log = new Polled<FolderLog>(`folders/log?limit=${ROWS_MAX}`, () => !element.hidden && !document.hidden, () => show());
+  const isShown = (): boolean => !element.hidden && !document.hidden;
+  const log = new Polled<FolderLog>(`folders/log?limit=${ROWS_MAX}`, isShown, show);
+  const deliveries = new Polled<Deliveries>("deliveries", isShown, show);
+
+  function dismiss(id: string): void {
+    localStorage.setItem(HANDLED, [...handled(), id].slice(-HANDLED_MAX).join(" "));
+    show();
+  }
 
   async function apply(remedy: Remedy): Promise<unknown> {
     switch (remedy.kind) {
       case "view":
         return go(remedy.view, remedy.query);
-      case "fix": {
-        const folder = folderAt(remedy.folder);
-        return folder && actionOf(remedy.fix)?.(folder, changed);
-      }
       case "accept":
       case "decline":
         return offers[remedy.kind](remedy.offer);
-      default: {
-        const { ticket, file_id: id } = remedy.file;
-        if (remedy.kind === "download" && !(await receive(remedy.file.message.from, remedy.file.message.id, ticket))) return;
-        localStorage.setItem(HANDLED, [...handled(), id].slice(-HANDLED_MAX).join(" "));
-        return show();
+      case "ignore":
+        return dismiss(remedy.id);
+      case "download": {
+        const { message, ticket, file_id: id } = remedy.file;
+        return (await receive(message.from, message.id, ticket)) && dismiss(id);
       }
     }
   }
 
   function makeItem({ kind, title, remedies }: Item): HTMLElement {
     const buttons = remedies.map((remedy, at) =>
-      button(remedy.label, at === 0 ? "small primary" : "small", () => apply(remedy), { "data-fix": remedy.kind === "fix" ? remedy.fix.action : remedy.kind }));
+      button(remedy.label, at === 0 ? "small primary" : "small", () => apply(remedy), { "data-fix": remedy.kind }));
     const item = row(h("strong", { class: "peer" }, title), h("div", { class: "buttons" }, ...buttons));
     item.dataset["attention"] = kind;
     return item;
   }
 
   function makeFolder({ path }: Folder): HTMLElement {
-    const onResume = (): unknown => resume(folderAt(path) as Folder, changed);
-    const item = row(h("a", { class: "peer name", href: addressOf("folders", { folder: path }) }), button("Resume", "small resume", onResume), h("span", { class: "state" }), bar());
+    const onResume = (): unknown => resume(app.folder(path) as Folder, changed);
+    const item = row(h("a", { class: "peer name", href: addressOf("folders", { folder: path }) }), button("Resume", "small resume", onResume), h("span", { class: "state" }),
+      h("p", { class: "numbers safety" }), bar());
     item.dataset["summary"] = path;
     return item;
   }
@@ -119,7 +131,10 @@ export function dashboardPanel(app: App, { folders, peers, letters }: Sources): 
     setText(partOf(item, ".name"), name);
     setText(partOf(item, ".numbers"), facts.filter(Boolean).join(" · "));
     partOf(item, ".resume").hidden = !folder.paused;
-    fillPill(partOf(item, ".state"), stateWords(folder), folder.state);
+    setText(partOf(item, ".safety"), [copiesLine(folder.safety), onlyHereLine(folder.safety)].filter(Boolean).join(" · "));
+    const verdict = verdictOfFolder(folder);
+    setAttr(item, "data-tone", verdict.tone);
+    fillVerdict(partOf(item, ".state"), verdict);
     fillBar(partOf(item, ".bar"), progressOf(folder), name);
   }
 
@@ -130,12 +145,10 @@ export function dashboardPanel(app: App, { folders, peers, letters }: Sources): 
   }
 
   function fillDevice(item: HTMLElement, node: NodeRow): void {
-    const peer = peers.value?.peers.find(({ id }) => id === node.id);
-    const connection = peer ? [reachOf(peer, app.store.state.nodes), peer.rtt_us && rtt(peer.rtt_us)].filter(Boolean).join(" · ") : "";
     setAttr(item, "data-state", node.state);
     setText(partOf(item, ".name"), nameOf(node));
-    setText(partOf(item, ".numbers"), node.state === "alive" ? connection : `for ${lasting(node.since_ms)}`);
-    fillPill(partOf(item, ".state"), stateName(node.state), node.state);
+    setText(partOf(item, ".numbers"), reportLine(app.report(node.id)));
+    fillVerdict(partOf(item, ".state"), verdictOfDevice(node));
   }
 
   function makeChange({ folder: name, path }: FolderChange): HTMLElement {
@@ -145,33 +158,52 @@ export function dashboardPanel(app: App, { folders, peers, letters }: Sources): 
     return row(button(visible(path, 200), "link peer", open, { title: "Show versions" }));
   }
 
-  function show(): void {
+  function showAttention(all: readonly Folder[]): void {
     const { state } = app.store;
-    const all = folders.value?.folders.toSorted(byName) ?? [];
-    const devices = [...state.nodes.values()]
-      .filter(({ id }) => id !== state.me && !app.offline.isRemoved(id))
-      .sort((a, b) => Number(b.state === "alive") - Number(a.state === "alive") || a.label.localeCompare(b.label));
-    const done = handled();
+    const problems = listOf(state.status).filter(needsAttention);
     const items = !folders.value || !state.whole ? [] : attention({
       state,
       folders: all,
       offers: folders.value.offers ?? [],
       conversations: letters.conversations(),
       preview: (id) => letters.previews().of(id)?.text ?? "",
-      sent: [...letters.previews().files.values()].filter(({ file_id: id }) => !done.includes(id)).reverse(),
+      sent: [...letters.previews().files.values()].reverse(),
+      outgoing: deliveries.value?.sent ?? [],
+      handled: handled(),
     });
-    itemBox.hidden = items.length === 0;
-    moreItems.hidden = items.length <= itemsMax || itemsMax === ITEMS_MAX;
-    setText(moreItems, `Show all ${items.length}`);
-    // A problem keeps its row, and the focus, while only its numbers change.
-    const itemKey = ({ kind, title, text, remedies }: Item): string => JSON.stringify([kind, title, remedies, kind === "problem" && text.replace(/\d+/g, "")]);
+    itemBox.hidden = problems.length + items.length === 0;
+    moreItems.hidden = Math.max(problems.length, items.length) <= itemsMax || itemsMax === ITEMS_MAX;
+    setText(moreItems, `Show all ${problems.length + items.length}`);
+    fillProblems(urgentList, app, problems.slice(0, itemsMax), "dashboard");
+    const itemKey = ({ kind, title, remedies }: Item): string => JSON.stringify([kind, title, remedies]);
     keyed(itemList, items.slice(0, itemsMax), itemKey, makeItem, (item, { text }) => setText(partOf(item, ".numbers"), text));
+  }
+
+  function showQuiet(): void {
+    const quiet = listOf(app.store.state.status).filter((problem) => !needsAttention(problem));
+    const notes = quiet.filter(isNote).length;
+    const muted = quiet.length - notes;
+    quietBox.hidden = quiet.length === 0;
+    setText(partOf(quietBox, "summary"), [muted && count(muted, "muted problem"), notes && count(notes, "note")].filter(Boolean).join(" · "));
+    fillProblems(quietList, app, quiet, "dashboard");
+  }
+
+  function show(): void {
+    const { state } = app.store;
+    const all = folders.value?.folders.toSorted(byName) ?? [];
+    const troubled = new Set(listOf(state.status).filter(needsAttention).map(({ device }) => device.id));
+    const placeOf = (node: NodeRow): number => (troubled.has(node.id) ? 0 : node.state === "alive" ? 1 : 2);
+    const devices = [...state.nodes.values()]
+      .filter(({ id }) => id !== state.me && !app.offline.isRemoved(id))
+      .sort((a, b) => placeOf(a) - placeOf(b) || a.label.localeCompare(b.label));
+    showAttention(all);
+    showQuiet();
 
     noFolders.hidden = !folders.value || all.length > 0;
     moreFolders.hidden = all.length === 0;
     setText(moreFolders, all.length > ROWS_MAX ? `Show all ${all.length}` : "Manage");
-    // Folders that are up to date come last, so that a long list hides none of the others.
-    const shown = all.length > ROWS_MAX ? [...all].sort((a, b) => Number(a.state === "up_to_date") - Number(b.state === "up_to_date")) : all;
+    // Safe folders come last, so that a long list hides none of the others.
+    const shown = all.length > ROWS_MAX ? all.toSorted((a, b) => rankOf(verdictOfFolder(a)) - rankOf(verdictOfFolder(b))) : all;
     keyed(folderList, shown.slice(0, ROWS_MAX), ({ path }) => path, makeFolder, fillFolder);
 
     noDevices.hidden = !state.whole || devices.length > 0;
@@ -187,7 +219,7 @@ export function dashboardPanel(app: App, { folders, peers, letters }: Sources): 
 
     const hosted = folders.value?.replicas?.length;
     const facts = [
-      all.length > 0 && `${all.filter((folder) => folder.state === "up_to_date").length} of ${count(all.length, "folder")} up to date`,
+      all.length > 0 && `${all.filter((folder) => verdictOfFolder(folder).tone === "safe").length} of ${count(all.length, "folder")} fully synced`,
       hosted && `${count(hosted, "encrypted replica")} stored here`,
       devices.length > 0 && `${devices.filter((node) => node.state === "alive").length} of ${count(devices.length, "other device")} online`,
     ];
@@ -200,7 +232,7 @@ export function dashboardPanel(app: App, { folders, peers, letters }: Sources): 
     element,
     update: (state, before) => {
       // The status comes every 2 seconds.
-      if (!before || state.status !== before.status) for (const list of [folders, peers, log]) list.stale();
+      if (!before || state.status !== before.status) for (const list of [folders, health, log, deliveries]) list.stale();
       const isSame = before && state !== before && state.status === before.status && state.nodes === before.nodes;
       if (!isSame) show();
     },

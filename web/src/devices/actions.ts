@@ -3,9 +3,10 @@
 import { ban, disconnect, pin, ping, unban, unpin } from "../actions";
 import type { App } from "../app";
 import { button, h, muted } from "../dom";
-import { shareWithDevice } from "../folders/sharing";
+import { shareWithDevice } from "../folders/load";
 import { actionsOn, isBlocked, type MemberAction, type Standing } from "../members/standing";
 import type { Ports } from "../panels/ports";
+import { go } from "../route";
 import type { Member } from "../shapes";
 import { failed } from "../toast";
 import { capitalized } from "../words";
@@ -32,7 +33,7 @@ const group = (title: string, ...buttons: (HTMLElement | false)[]): HTMLElement 
 function memberGroup(app: App, { id, listed, isSelf }: Device, changed: () => void): HTMLElement {
   if (!listed) {
     return group("Manage", isSelf
-      ? action("rename", "Rename in Settings", () => app.showTab("settings"))
+      ? action("rename", "Rename in Settings", () => go("settings", { search: "label" }))
       : muted("Only devices in a member list can be renamed, replaced and removed."));
   }
   const { role, standing } = listed;

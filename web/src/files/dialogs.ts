@@ -2,7 +2,7 @@
 
 import type { App } from "../app";
 import { browseButton } from "../browse";
-import { optionalRecipientField } from "../devices/picker";
+import { audienceField, recipientIn } from "../devices/picker";
 import { type Field, formDialog, textIn } from "../dialog";
 import { call } from "../operations";
 import { sendWhenShared } from "../send";
@@ -12,8 +12,8 @@ import { visible } from "../words";
 export function sharePath(app: App): void {
   const path = { name: "path", label: "File or directory", hint: "~/film.mkv", required: true, max: 4096, beside: browseButton({ title: "Choose a file or directory" }) };
   const words = "The path is on the device that runs kith. It is not copied, so leave it unchanged until it is received.";
-  formDialog("Send by path", words, [path, optionalRecipientField(app)], "Share", async (data) => {
-    const to = textIn(data, "to");
+  formDialog("Send by path", words, [path, audienceField(app)], "Share", async (data) => {
+    const to = recipientIn(data);
     const { transfer } = await call("share", { path: textIn(data, "path"), ...(to ? { to } : {}) });
     if (to) void attempt(sendWhenShared(app, transfer, to));
     said(to ? "Preparing the file; keep this page open until it is sent" : "Preparing the file and its ticket");

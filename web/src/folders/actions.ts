@@ -9,7 +9,7 @@ import { withReplicas } from "../replicas/load";
 import type { Excluded, Folder, FolderFix, FolderResult, FolderWaited, Reverted } from "../shapes";
 import { attempt, failed, said } from "../toast";
 import { count, size, visible } from "../words";
-import { openHistory } from "./history";
+import { openHistory } from "./load";
 import { pathIn, revertLine } from "./words";
 
 export type Action = (folder: Folder, changed: () => void) => unknown;
@@ -41,10 +41,10 @@ export const rescan = simple("rescan", "scanned");
 const dismiss = simple("dismiss", "alerts dismissed");
 
 const confirm: Action = async (folder, changed) => {
-  const words = folder.stopped === "root_missing"
-    ? "The folder's directory is missing here. All its files will be deleted on all devices."
-    : `${count(folder.local_changes ?? 0, "held change")}, including deletions, will be applied on all devices.`;
-  if (!(await confirmed(`Confirm the changes in ${nameOf(folder)}?`, words, "Confirm"))) return;
+  const isConfirmed = folder.stopped === "root_missing"
+    ? confirmed(`Delete all files of ${nameOf(folder)}?`, "The folder's directory is missing here. All its files will be deleted on all devices.", "Delete on all devices")
+    : confirmed(`Confirm the changes in ${nameOf(folder)}?`, `${count(folder.local_changes ?? 0, "held change")}, including deletions, will be applied on all devices.`, "Confirm");
+  if (!(await isConfirmed)) return;
   await control("confirm", { folder: folder.path }, changed, (done) => `Confirmed ${count(done.count, "change")}`);
 };
 

@@ -8,7 +8,7 @@ import { addressOf, go, replace } from "../route";
 import { save } from "../save";
 import type { Folder, FolderEntry as Entry, FolderVersions } from "../shapes";
 import { count, size, time, visible } from "../words";
-import { openHistory, openVersions } from "./history";
+import { openHistory, openVersions } from "./load";
 import { deletedFiles } from "./listing";
 import { unaskedLine } from "./words";
 

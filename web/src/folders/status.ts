@@ -1,32 +1,37 @@
-// The parts of a folder's card that show its notices, members and local differences.
+// The parts of a folder's card that show its safety, notices, members and local differences.
 
 import { button, h, keyed, partOf, setText } from "../dom";
 import { withReplicas } from "../replicas/load";
-import type { Folder, FolderFix, FolderNotice, MemberProgress } from "../shapes";
+import type { Folder, FolderNotice, MemberProgress } from "../shapes";
 import { capitalized, count, nameOf, size, visible } from "../words";
-import { type Action, actionOf, include } from "./actions";
+import { include } from "./actions";
+import { fixButtons, type Run } from "./fixes";
+import { copiesLine, onlyHereLine, onlyHerePaths } from "./safety";
 import { memberLine } from "./words";
-
-/** Runs an action on the folder as it is now. */
-export type Run = (action: Action) => void;
 
 /** The lists of members and files already show these. */
 const SHOWN_ELSEWHERE: readonly FolderNotice["kind"][] = ["member", "failing"];
 
-function fixButton(fix: FolderFix, run: Run): HTMLElement | null {
-  if (fix.action === "on_replica" || fix.action === "command") return h("p", {}, `To ${visible(fix.effect, 80)}: `, h("code", {}, visible(fix.command, 400)));
-  const action = actionOf(fix);
-  if (!action) return null;
-  return button(capitalized(visible(fix.effect, 80)), "small", () => run(action), { "data-fix": fix.action });
+export const safetyBox = (): HTMLElement =>
+  h("div", { class: "safety" }, h("p", { class: "numbers" }), h("details", { class: "only-here" }, h("summary"), h("ul", { class: "sources" })));
+
+export function fillSafety(box: HTMLElement, { safety }: Folder): void {
+  setText(partOf(box, "p"), copiesLine(safety));
+  partOf(box, "details").hidden = !safety?.only_here;
+  setText(partOf(box, "summary"), onlyHereLine(safety));
+  keyed(partOf(box, "ul"), onlyHerePaths(safety), (path) => path, () => h("li", { class: "peer" }), setText);
 }
 
-export function fillNotices(list: HTMLElement, folder: Folder, run: Run): void {
-  const notices = (folder.notices ?? []).filter((notice) => !SHOWN_ELSEWHERE.includes(notice.kind));
+export function fillNotices(list: HTMLElement, all: readonly FolderNotice[], run: Run): void {
+  const notices = all.filter((notice) => !SHOWN_ELSEWHERE.includes(notice.kind));
   const make = (notice: FolderNotice): HTMLElement =>
     h("li", { "data-notice": notice.kind, class: notice.problem ? "problem" : "muted" },
-      h("p"), h("div", { class: "buttons" }, ...notice.fixes.map((fix) => fixButton(fix, run))));
+      h("p"), h("p", { class: "remedy" }), h("div", { class: "buttons fixes" }, ...fixButtons(notice.fixes, run)));
   const key = (notice: FolderNotice): string => JSON.stringify([notice.kind, notice.fixes]);
-  keyed(list, notices, key, make, (item, notice) => setText(item.firstElementChild as HTMLElement, capitalized(visible(notice.text, 600))));
+  keyed(list, notices, key, make, (item, notice) => {
+    setText(partOf(item, "p"), capitalized(visible(notice.text, 600)));
+    setText(partOf(item, ".remedy"), capitalized(visible(notice.advice, 600)));
+  });
 }
 
 export function fillMembers(list: HTMLElement, folder: Folder, run: Run): void {
@@ -34,8 +39,10 @@ export function fillMembers(list: HTMLElement, folder: Folder, run: Run): void {
     const onclick = (): void => run((now, changed) => withReplicas((views) => views.openReplica(now, member, changed)));
     return h("li", {}, h("span"), member.replica && button("Verify or rekey…", "small verify", onclick));
   };
+  // Such a folder talks to no member, so it knows only whether their devices are online.
+  const isIdle = folder.paused || folder.state === "missing";
   keyed(list, folder.members ?? [], (member) => member.id, make,
-    (item, member) => setText(partOf(item, "span"), folder.paused ? `${nameOf(member)}: ${member.presence === "offline" ? "offline" : "online"}` : memberLine(member)));
+    (item, member) => setText(partOf(item, "span"), isIdle ? `${nameOf(member)}: ${member.presence === "offline" ? "offline" : "online"}` : memberLine(member)));
 }
 
 /** Lists the history usage, the unpublished changes, and the paths that are not synced. */

@@ -18,7 +18,7 @@ export class TextTable {
     const name = (id: string): string => nameOf(app.store.state.nodes.get(id), id);
     this.#nodes = new Table<NodeRow>("Devices", [
       { name: "node", title: "Device", class: "grow", by: (row) => nameOf(row).toLowerCase(), fill: (cell, row) => fillNode(cell, row.id, row.label) },
-      { name: "state", title: "State", by: (row) => row.state, fill: (cell, row) => fillPill(cell, row.id === app.store.state.me ? "this device" : stateName(row.state), row.state) },
+      { name: "state", title: "State", by: (row) => row.state, fill: (cell, row) => fillPill(cell, row.id === app.store.state.me ? "this device" : stateName(row.state), "neutral") },
       { name: "since", title: "Since", class: "number", by: (row) => -row.since_ms, fill: (cell, row) => setText(cell, row.since_ms ? ago(row.since_ms) : "–") },
     ], (row) => row.id, (row) => app.choose(row.id), (element, row) => setAttr(element, "data-node-row", row.id));
     this.#links = new Table<Link>("Connections", [

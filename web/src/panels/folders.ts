@@ -6,11 +6,14 @@ import { button, h, keyed, muted, setAttr, setText } from "../dom";
 import { failureOf } from "../failure";
 import { type Action, addFolder, exclude, leave, move, options, pause, purge, rescan, resume, wait } from "../folders/actions";
 import { FileBrowser } from "../folders/browser";
-import { openHistory, openLog } from "../folders/history";
+import type { Run } from "../folders/fixes";
+import { openHistory, openLog, openSharing, sendTicket } from "../folders/load";
 import { FolderOffers } from "../folders/offers";
-import { openSharing, sendTicket } from "../folders/sharing";
-import { fillDetails, fillMembers, fillNotices, type Run } from "../folders/status";
-import { progressOf, stateWords } from "../folders/words";
+import { fillDetails, fillMembers, fillNotices, fillSafety, safetyBox } from "../folders/status";
+import { progressOf } from "../folders/words";
+import { fillProblems, problemList } from "../health/list";
+import { ofFolder } from "../health/problems";
+import { folderVerdict } from "../health/verdict";
 import { joinFolder } from "../join";
 import { menu } from "../menu";
 import type { Polled } from "../poll";
@@ -21,7 +24,7 @@ import type { Folder, Folders, FoundFile, Leftovers, LostVersion, Restored, Tras
 import type { Panel } from "../tabs";
 import { attempt, copy, failed } from "../toast";
 import { ago, byName, count, nameOf, size, time, visible } from "../words";
-import { bar, fillBar, hint } from "./parts";
+import { bar, fillBar, fillVerdict, hint } from "./parts";
 
 /** Most files of the trash that a card lists. The file browser has the others. */
 const TRASH_MAX = 20;
@@ -56,20 +59,21 @@ export function foldersPanel(app: App, folders: Polled<Folders>): Panel {
     update: (state, before) => {
       // The status comes every 2 seconds.
       if (!before || state.status !== before.status) folders.stale();
-      if (before && state !== before) return;
+      if (before && state !== before && state.status === before.status) return;
       none.hidden = folders.value?.folders.length !== 0 || !!folders.value.replicas?.length;
       if (!folders.value) return;
       const { folders: rows, offers: offered = [], replicas = [] } = folders.value;
       offers.show(offered);
       if (replicas.length > 0 || hosted.firstChild) withReplicas((views) => views.fillHosted(hosted, replicas, changed));
       keyed(list, rows.toSorted(byName), (row) => row.path, (row) => make(app, row, changed), (item, row) => {
-        change(item, row);
+        change(app, item, row);
         if (row.path !== expanded) return;
-        (item.querySelector("details") as HTMLDetailsElement).open = true;
+        // The history of a folder that is not running cannot be read.
+        for (const details of item.querySelectorAll("details")) details.open = row.state !== "missing";
         item.scrollIntoView();
       });
       expanded = null;
-      browser.update(rows);
+      if (!before || state === before) browser.update(rows);
     },
   };
 }
@@ -89,8 +93,8 @@ function make(app: App, row: Folder, changed: () => void): HTMLElement {
   };
   details.addEventListener("toggle", () => details.open && void look());
   const item = h("article", { class: "item folder", "data-folder": path },
-    h("header", {}, h("a", { class: "peer name", href: addressOf("folders", { folder: path }) }), h("span", { class: "pill" })),
-    h("p", { class: "place peer" }), bar(), h("p", { class: "numbers" }), h("p", { class: "problem" }),
+    h("header", {}, h("a", { class: "peer name", href: addressOf("folders", { folder: path }) }), h("span", { class: "state" })),
+    h("p", { class: "place peer" }), bar(), h("p", { class: "numbers" }), safetyBox(), problemList(), h("p", { class: "problem" }),
     h("ul", { class: "notices" }), h("ul", { class: "sources members" }), h("ul", { class: "sources files" }),
     h("div", { class: "buttons" },
       act("browse", "Browse", () => go("folders", { folder: path })),
@@ -115,7 +119,7 @@ function make(app: App, row: Folder, changed: () => void): HTMLElement {
   return item;
 }
 
-function change(item: HTMLElement, row: Folder): void {
+function change(app: App, item: HTMLElement, row: Folder): void {
   const part = (selector: string): HTMLElement => item.querySelector(selector) as HTMLElement;
   const card = cards.get(item);
   if (!card) return;
@@ -123,8 +127,10 @@ function change(item: HTMLElement, row: Folder): void {
   const name = visible(row.name, 80);
   setAttr(item, "data-state", row.state);
   setText(part(".name"), name);
-  setText(part(".pill"), stateWords(row));
-  setAttr(part(".pill"), "data-kind", row.state);
+  const problems = ofFolder(app.store.state.status, row.path);
+  fillVerdict(part(".state"), folderVerdict(row, problems));
+  fillProblems(part(".problems"), app, problems, "folder");
+  fillSafety(part(".safety"), row);
   setText(part(".place"), visible(row.path, 400));
   fillBar(part(".bar"), progressOf(row), name);
   part(".bar").hidden = row.wanted === 0;
@@ -136,13 +142,14 @@ function change(item: HTMLElement, row: Folder): void {
   const problem = row.stopped ? "" : visible(row.problem ?? "", 400);
   setText(part(".problem"), problem || (waits || ""));
   setText(part(".pause"), row.paused ? "Resume" : "Pause");
-  fillNotices(part(".notices"), row, card.run);
+  // A notice stands in for a problem until that has lasted long enough to be listed.
+  fillNotices(part(".notices"), (row.notices ?? []).filter((notice) => !notice.problem || problems.length === 0), card.run);
   fillMembers(part(".members"), row, card.run);
   fillDetails(part(".differences"), row, card.run);
   const why = (word: string) => (file: string) => `${word}: ${visible(file, 400)}`;
   const files = [...(row.waiting ?? []).filter((file) => file !== row.problem).map(why("Pending")), ...(row.left_out ?? []).map(why("Not synced"))];
   keyed(part(".files"), files, (file) => file, () => h("li"), setText);
-  setText(part("summary"), row.conflicts ? `${count(row.conflicts, "conflict")}, history and details` : "History and details");
+  setText(part(":scope > details > summary"), row.conflicts ? `${count(row.conflicts, "conflict")}, history and details` : "History and details");
 }
 
 function fill(box: HTMLElement, root: string, { conflicts, trash, more }: Leftovers, changed: () => void): void {

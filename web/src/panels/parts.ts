@@ -1,6 +1,7 @@
 // Small elements that several panels use.
 
 import { button, h, keyed, setAttr, setText } from "../dom";
+import type { Verdict } from "../health/verdict";
 import type { FileRow } from "../shapes";
 import { copy } from "../toast";
 import { nameOf, short, size, visible } from "../words";
@@ -19,6 +20,8 @@ export function fillPill(cell: HTMLElement, word: string, kind = word): void {
   setText(pill, word);
   setAttr(pill, "data-kind", kind);
 }
+
+export const fillVerdict = (cell: HTMLElement, { words, tone }: Verdict): void => fillPill(cell, words, tone);
 
 /** Shows where a file lies, with a way to copy it. */
 export function fillPlace(element: HTMLElement, path: string): void {

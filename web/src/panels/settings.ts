@@ -1,100 +1,23 @@
-// The settings, in groups. Names, units and descriptions come from the daemon.
+// The panel of settings. Its form is loaded on demand.
 
-import { get, post, Refused } from "../api";
-import { alertBox, button, h, muted, setText } from "../dom";
+import { h } from "../dom";
 import { failureOf } from "../failure";
-import { noticesSwitch } from "../notices";
-import type { ExplainedSetting, Reload, Settings } from "../shapes";
+import { read } from "../operations";
 import type { Panel } from "../tabs";
-import { withoutUnit, withUnit } from "../units";
-import { visible } from "../words";
 import { hint } from "./parts";
 
 /** `changed` is called after a setting was saved. */
 export function settingsPanel(changed: () => void): Panel {
   const content = h("div", { class: "settings" }, hint("Loading…"));
+  async function open(query: URLSearchParams): Promise<void> {
+    const [{ fillSettings }, { settings }] = await Promise.all([import("../settings/form"), read("settings", {})]);
+    fillSettings(content, settings, query.get("search") ?? "", changed);
+  }
   return {
     name: "settings",
     title: "Settings",
     element: h("div", {}, content),
-    open: () => void get<Settings>("settings").then(({ settings }) => fill(content, settings, changed), (error) => content.replaceChildren(failureOf(error))),
+    open: (query) => void open(query).catch((error) => content.replaceChildren(failureOf(error))),
     update: () => undefined,
   };
-}
-
-function fill(content: HTMLElement, all: readonly ExplainedSetting[], changed: () => void): void {
-  const find = h("input", { type: "search", name: "settings-filter", placeholder: "Search settings", "aria-label": "Search settings" });
-  const rows = new Map(all.map((row) => [row, make(row, changed)]));
-  const none = hint("No matching settings.");
-  const groups = (advanced: boolean): HTMLElement[] => {
-    const chosen = [...rows].filter(([row]) => row.advanced === advanced);
-    return [...new Set(chosen.map(([row]) => row.group))].map((group) =>
-      h("section", { class: "box" }, h("header", {}, h("h3", {}, group)), ...chosen.filter(([row]) => row.group === group).map(([, element]) => element)));
-  };
-  const advanced = h("details", {}, h("summary", {}, "Advanced settings"), h("div", { class: "stack" }, ...groups(true)));
-  none.hidden = true;
-  find.addEventListener("input", () => {
-    const words = find.value.toLowerCase().split(" ").filter(Boolean);
-    advanced.open = words.length > 0;
-    for (const [{ key, title, group, summary }, element] of rows) {
-      const text = `${key} ${title} ${group} ${summary}`.toLowerCase();
-      element.hidden = !words.every((word) => text.includes(word));
-    }
-    none.hidden = [...rows.values()].some((element) => !element.hidden);
-  });
-  content.replaceChildren(
-    muted("Changes are saved at once. Your configuration files are not modified."),
-    find, noticesSwitch() ?? "", none, ...groups(false), advanced);
-}
-
-function make(initial: ExplainedSetting, changed: () => void): HTMLElement {
-  let row = initial;
-  const shown = (value: string): string => withUnit(value, row.unit);
-  const id = `setting-${row.key.replaceAll(".", "-")}`;
-  const checkbox = row.choices.join() === "true,false" ? h("input", { type: "checkbox", id, name: row.key }) : null;
-  const input = checkbox ?? (row.choices.length
-    ? h("select", { id, name: row.key }, ...row.choices.map((one) => h("option", { value: one }, one)))
-    : h("input", { type: "text", id, name: row.key, autocomplete: "off", spellcheck: "false" }));
-  const example = { bytes: "500 MiB", bytes_per_second: "5 MiB/s", seconds: "30 s, 5 min, 7 d" }[row.unit as string];
-  const state = h("p", { class: "muted state", role: "status" });
-  const problem = alertBox();
-  const reset = button("Reset", "small", () => change(null));
-
-  function show(result = ""): void {
-    if (checkbox) checkbox.checked = row.value === "true";
-    else input.value = shown(row.value);
-    input.disabled = typeof row.fixed === "string";
-    reset.hidden = !row.chosen;
-    const isChanged = row.value !== row.default;
-    const facts = [
-      result,
-      row.fixed,
-      isChanged && !row.chosen && `set by ${visible(row.origin, 120)}`,
-      isChanged && `default: ${shown(row.default) || "empty"}`,
-      row.restart && !row.fixed && "requires a restart",
-    ];
-    setText(state, facts.filter(Boolean).join(" · "));
-  }
-
-  async function change(value: string | null): Promise<void> {
-    problem.replaceChildren();
-    try {
-      await post<Reload>("settings", { key: row.key, value });
-      changed();
-      const { settings } = await get<Settings>("settings");
-      row = settings.find((one) => one.key === row.key) ?? row;
-      show("saved");
-    } catch (error) {
-      // The daemon states the range in bytes or seconds.
-      if (error instanceof Refused) error.problem.why = error.problem.why.replace(/(?<= to )\d{4,}\b/g, shown);
-      if (checkbox) show();
-      problem.replaceChildren(failureOf(error));
-    }
-  }
-
-  input.addEventListener("change", () => void change(checkbox ? String(checkbox.checked) : withoutUnit(input.value, row.unit)));
-  show();
-  return h("div", { class: "setting", "data-setting": row.key },
-    h("div", { class: "what" }, h("label", { for: id }, row.title), muted(row.summary), h("code", {}, row.key)),
-    h("div", { class: "value" }, input, reset, example && h("small", { class: "muted" }, `e.g. ${example}`)), state, problem);
 }

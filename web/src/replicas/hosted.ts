@@ -51,7 +51,7 @@ function card(replica: HostedReplica, changed: () => void): HTMLElement {
 
 function fill(item: HTMLElement, replica: HostedReplica): void {
   const { problem, shared, missing, room_bytes: room } = replica;
-  const [state, kind] = problem ? ["stopped", "failed"] : shared ? ["encrypted", "done"] : ["unshared", "alone"];
+  const [state, kind] = problem ? ["stopped", "failed"] : shared ? ["encrypted", "neutral"] : ["unshared", "alone"];
   const facts = [`replica from ${nameOf(replica.from)}`, ...storageFacts(replica), typeof room === "number" && `${size(room)} free`];
   const shortening = replica.former_keep_s ? `Within a day, it deletes the versions older than ${withUnit(String(replica.keep_s), "seconds")}. Set ${withUnit(String(replica.former_keep_s), "seconds")} again to keep them.` : "";
   fillPill(partOf(item, ".state"), state, kind);

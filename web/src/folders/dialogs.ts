@@ -1,0 +1,4 @@
+// The dialogs that `load` fetches, as one file.
+
+export { openHistory, openLog, openVersions } from "./history";
+export { openSharing, sendTicket, shareWithDevice } from "./sharing";

@@ -1,0 +1,14 @@
+// Loads the dialogs for history and sharing on demand.
+
+import { failed } from "../toast";
+
+function onDemand<Args extends unknown[]>(pick: (dialogs: typeof import("./dialogs")) => (...args: Args) => unknown): (...args: Args) => void {
+  return (...args) => void import("./dialogs").then((dialogs) => pick(dialogs)(...args)).catch(failed);
+}
+
+export const openHistory = onDemand((dialogs) => dialogs.openHistory);
+export const openLog = onDemand((dialogs) => dialogs.openLog);
+export const openVersions = onDemand((dialogs) => dialogs.openVersions);
+export const openSharing = onDemand((dialogs) => dialogs.openSharing);
+export const sendTicket = onDemand((dialogs) => dialogs.sendTicket);
+export const shareWithDevice = onDemand((dialogs) => dialogs.shareWithDevice);
