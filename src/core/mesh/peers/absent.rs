@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::addresses::is_dialable;
 use super::known_peers::KnownPeer;
-use super::{CloseReason, Effect, Peers};
+use super::{CloseReason, Effect, PeerProblem, Peers};
 use crate::mesh::ip_scope::is_public;
 use crate::mesh::record::Card;
 use crate::mesh::view::{NodeState, NodeView};
@@ -175,7 +175,7 @@ impl Peers {
     }
 
     /// The problem of a member that reaches no other. There is none if it has seen all the others leave.
-    pub(super) fn isolation(&self) -> Option<String> {
+    pub(super) fn isolation(&self) -> Option<(PeerProblem, String)> {
         let roster = self.access.roster.as_ref()?;
         let me = self.home.me;
         if !roster.members.contains_key(&me) || !self.knows_members() || self.known.links() > 0 {
@@ -183,14 +183,16 @@ impl Peers {
         }
         let members = || self.known.iter().filter(|(id, _)| roster.members.contains_key(id));
         let (_, last) = members().max_by_key(|(_, peer)| peer.since)?;
-        let saw_it_leave = self.status.first_link.is_some()
-            && last.turned_away == Some(CloseReason::Leaving)
-            && !self.status.has_moved_since(last.since);
-        (!saw_it_leave && self.status.now.since(last.since) >= ALONE_FOR).then(|| {
-            format!(
+        let moved = self.status.moved_since(last.since);
+        let saw_it_go = self.status.first_link.is_some() && moved.is_none();
+        let saw_it_leave = saw_it_go && last.turned_away == Some(CloseReason::Leaving);
+        let is_due = self.status.now.since(moved.unwrap_or(last.since)) >= ALONE_FOR;
+        (!saw_it_leave && is_due).then(|| {
+            let text = format!(
                 "no other device can be reached; if one is on, its address has changed: run {KITH} connect \
                  ADDRESS, and see {KITH} doctor"
-            )
+            );
+            (if saw_it_go { PeerProblem::Alone } else { PeerProblem::CutOff }, text)
         })
     }
 }

@@ -96,7 +96,7 @@ impl Peers {
         lookups.retain(|_, lookup| lookup.answered.is_none_or(|at| now.since(at) < FORGET_AFTER));
         for name in names {
             if let Some(lookup) = lookups.get_mut(&name) {
-                let has_moved = self.status.has_moved_since(lookup.since);
+                let has_moved = self.status.moved_since(lookup.since).is_some();
                 lookup.since = if has_moved { now } else { lookup.since.max(disconnected) };
                 if !lookup.is_due(now) {
                     continue;

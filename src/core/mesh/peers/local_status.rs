@@ -93,9 +93,9 @@ impl LocalStatus {
         self.moved = Some(now);
     }
 
-    /// Whether this machine has got a new address or woken up since this time.
-    pub(super) fn has_moved_since(&self, since: Time) -> bool {
-        self.moved.is_some_and(|at| at >= since)
+    /// When this machine last got a new address or woke up, unless that was before `since`.
+    pub(super) fn moved_since(&self, since: Time) -> Option<Time> {
+        self.moved.filter(|at| *at >= since)
     }
 
     /// When to dial a lost peer next.

@@ -77,7 +77,7 @@ pub use reasons::REFUSED_AS_REMOVED;
 use refusals::Refusals;
 use requested_dials::RequestedDials;
 pub use router_port::{ForwardedPort, PortError, PortProtocol, RouterPort};
-pub use rows::{Evidence, LinkPhase, PeerRow};
+pub use rows::{Evidence, LinkPhase, PeerProblem, PeerRow};
 use seeds::Seeds;
 pub use stream_links::LinkUse;
 use stream_links::StreamLinks;

@@ -17,6 +17,21 @@ pub struct Evidence {
     pub text: String,
 }
 
+/// What is wrong with this node's connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PeerProblem {
+    /// It has reached no member since it started, woke up or moved.
+    CutOff,
+    /// The members have vanished while nothing changed here, so they are probably off.
+    Alone,
+    /// A configured address does not work.
+    Seed,
+    /// It refuses a node, or is refused.
+    Refused,
+    /// This machine runs the daemon too slowly.
+    Overloaded,
+}
+
 /// The phase of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkPhase {
@@ -180,23 +195,28 @@ impl Peers {
     }
 
     /// The problems that a person should look at.
-    pub fn problems(&self) -> Vec<String> {
+    pub fn problems(&self) -> Vec<(PeerProblem, String)> {
+        let mut problems = Vec::from_iter(self.isolation());
+        if !self.knows_members() {
+            let unjoined =
+                (!self.joined()).then(|| "not connected to any configured device yet".into());
+            let texts = self.seeds.problems().chain(unjoined);
+            problems.extend(texts.map(|text| (PeerProblem::Seed, text)));
+        }
         let refused = self.refusals.nodes().map(|(.., reason)| reason.clone());
         let foreign = self.refusals.foreign().map(|(.., reason)| reason);
-        let mut problems: Vec<String> = if self.knows_members() {
-            self.isolation().into_iter().collect()
-        } else {
-            self.seeds.problems().collect()
-        };
-        if !self.joined() && !self.knows_members() {
-            problems.push("not connected to any configured device yet".into());
-        }
-        problems.extend(refused.chain(foreign));
-        problems.extend(self.known.refusing());
+        let refusals = refused.chain(foreign).chain(self.known.refusing());
+        problems.extend(refusals.map(|text| (PeerProblem::Refused, text)));
         if self.status.health > 0 {
-            problems.push("this device is overloaded, so timeouts are extended".into());
+            let text = "this device is overloaded, so timeouts are extended";
+            problems.push((PeerProblem::Overloaded, text.into()));
         }
         problems
+    }
+
+    #[cfg(test)]
+    pub(crate) fn problem_texts(&self) -> Vec<String> {
+        self.problems().into_iter().map(|(_, text)| text).collect()
     }
 
     /// How a connection ended, in words, with the command that would let this node in.

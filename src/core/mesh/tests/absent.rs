@@ -8,7 +8,7 @@ use super::peers::{comes_in, dialled, registry, tell};
 use super::{addr, card, card_of_many, id, plain_card};
 use crate::mesh::access::{Hold, Roster};
 use crate::mesh::address_book::{AddressBook, AddressBookEntry};
-use crate::mesh::peers::{CloseReason, Command, ConnectionEnd, Effect, Event, Peers};
+use crate::mesh::peers::{CloseReason, Command, ConnectionEnd, Effect, Event, PeerProblem, Peers};
 use crate::mesh::record::Card;
 use crate::mesh::view::{NodeState, NodeView};
 use crate::mesh::{ClockReading, Core, NodeId, Time, Ver};
@@ -248,7 +248,10 @@ fn the_inviters_former_address_is_no_device_and_isolation_names_the_remedy() {
     node.run(15);
     assert_eq!(node.peers.rows().iter().map(|row| row.id).collect::<Vec<_>>(), [Some(id(1))]);
     let problems = node.peers.problems();
-    assert!(matches!(&problems[..], [one] if one.contains("connect ADDRESS")), "{problems:?}");
+    assert!(
+        matches!(&problems[..], [(PeerProblem::CutOff, one)] if one.contains("connect ADDRESS")),
+        "{problems:?}"
+    );
 
     let out = comes_in(&mut node.peers, node.now, card(1, 2));
     assert!(node.peers.problems().is_empty());

@@ -219,12 +219,12 @@ fn a_name_that_cannot_be_looked_up_is_a_problem_and_is_looked_up_again() {
         };
     }
     assert!((20..120).contains(&asked.len()), "{} lookups in ten minutes", asked.len());
-    let problems = peers.problems();
+    let problems = peers.problem_texts();
     assert!(problems[0].contains(NAME) && problems[0].contains("no name server"), "{problems:?}");
     let out = tell(&mut peers, now, found(&[addr(2)]));
     let [(conn, to)] = dialled(&out)[..] else { panic!("dialled at once: {out:?}") };
     assert_eq!(to, addr(2));
-    assert_eq!(peers.problems(), ["not connected to any configured device yet"]);
+    assert_eq!(peers.problem_texts(), ["not connected to any configured device yet"]);
     tell(&mut peers, now, up(conn, card(2, 1)));
     assert!(peers.joined());
 }

@@ -757,7 +757,7 @@ fn a_members_address_that_is_our_own_here_is_not_dialled_again_and_again() {
         |conn, _, _| Event::Closed { conn, how: ConnectionEnd::WrongIdentity { found: id(0) } };
     let dials = dials_answered(&mut peers, out, 3_600_000, myself);
     assert!((2..=7).contains(&dials.len()), "{} dials in an hour", dials.len());
-    assert!(!peers.problems().iter().any(|text| text.contains("identity")));
+    assert!(!peers.problem_texts().iter().any(|text| text.contains("identity")));
 }
 
 #[test]

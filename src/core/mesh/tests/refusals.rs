@@ -45,11 +45,15 @@ fn a_refused_node_says_why_in_its_peers_and_its_status() {
         let row = peers.rows().into_iter().find(|row| row.id == Some(id(1))).expect("a row");
         assert!(row.problem.as_ref().is_some_and(|p| p.contains(&why)), "{bye:?}: {row:?}");
         assert_eq!(row.refused, bye != CloseReason::Full, "{bye:?}");
-        assert!(peers.problems().iter().any(|p| p.contains(&why)), "{:?}", peers.problems());
+        assert!(
+            peers.problem_texts().iter().any(|p| p.contains(&why)),
+            "{:?}",
+            peers.problem_texts()
+        );
         let told = out.iter().any(|e| matches!(e, Effect::Notice(text) if text.contains(&why)));
         assert_eq!(told, bye != CloseReason::Full, "{bye:?}: {out:?}");
         links(&mut peers, Time::from_ms(400_000));
-        assert_eq!(peers.problems(), [""; 0], "there is a link");
+        assert_eq!(peers.problem_texts(), [""; 0], "there is a link");
     }
 }
 
@@ -73,12 +77,12 @@ fn a_stranger_with_another_secret_is_named_for_a_while() {
     };
     let notices: usize = (1..=50).map(|n| comes(n, Time::from_ms(u64::from(n)))).sum();
     assert_eq!(notices, 1, "a crowd does not fill the log");
-    let shown = peers.problems();
+    let shown = peers.problem_texts();
     assert_eq!(shown.len(), 4, "{shown:?}");
     assert!(shown[0].contains("10.0.0.") && shown[0].contains("the secret differs"), "{shown:?}");
     assert!(peers.rows().iter().any(|row| row.problem.as_ref() == Some(&shown[0])));
     peers.wake(Time::from_ms(3_600_000), &mut Vec::new());
-    assert_eq!(peers.problems(), [""; 0]);
+    assert_eq!(peers.problem_texts(), [""; 0]);
 }
 
 #[test]
@@ -121,7 +125,7 @@ fn a_node_that_is_refused_again_and_again_is_told_of_once() {
         notices += out.iter().filter(|e| matches!(e, Effect::Notice(_))).count();
     }
     assert_eq!(notices, 1);
-    assert!(peers.problems().iter().any(|p| p.contains("identity changed")));
+    assert!(peers.problem_texts().iter().any(|p| p.contains("identity changed")));
 }
 
 fn doubles(out: &[Effect]) -> Vec<bool> {
@@ -158,7 +162,7 @@ fn others_stay_calm_about_two_daemons_with_one_key_and_tell_the_newer_one() {
     assert_eq!(closed_with(&out), Some(CloseReason::Superseded));
     assert!(out.iter().any(|e| matches!(e, Effect::Learned(card) if *card == at(1))), "{out:?}");
     assert!(!out.iter().any(|e| matches!(e, Effect::Notice(_))), "{out:?}");
-    assert_eq!(peers.problems(), [""; 0]);
+    assert_eq!(peers.problem_texts(), [""; 0]);
     assert!(peers.rows().iter().all(|row| row.problem.is_none()));
 }
 

@@ -142,6 +142,12 @@ impl Announcer {
         before != self.own.card.user_tags && self.card_changed(now, COALESCE, links)
     }
 
+    /// Puts a health report on our card. Returns whether to announce the card now.
+    pub(super) fn set_health(&mut self, now: Time, report: Text<1024>, links: &Links) -> bool {
+        let before = std::mem::replace(&mut self.own.card.health, report);
+        before != self.own.card.health && self.card_changed(now, COALESCE, links)
+    }
+
     /// Puts on our card whether we carry streams between other nodes.
     pub(super) fn set_carries(&mut self, now: Time, carries: bool, links: &Links) {
         if carries != std::mem::replace(&mut self.own.card.carries, carries) {

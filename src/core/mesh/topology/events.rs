@@ -85,6 +85,8 @@ pub enum Event {
     MemberTags(Text<1024>),
     /// The user's tags for our card.
     UserTags(Tags),
+    /// The health report for our card, opaque to the mesh. Its last words may not fit.
+    Health(Text<1024>),
     /// An input for queries.
     Query(QueryEvent),
     /// Which nodes this node deals with.

@@ -422,6 +422,11 @@ impl Core for Topology {
                 }
             }
             Event::UserTags(tags) => self.set_user_tags(now, tags, out),
+            Event::Health(report) => {
+                if self.announcer.set_health(now, report, &self.links) {
+                    self.announce(now, out);
+                }
+            }
             Event::Query(event) => self.query_event(now, event, out),
             Event::Access(access) => self.access_changed(now, access),
             Event::Reachable { addrs } => {

@@ -35,6 +35,7 @@ pub(super) struct CardContent {
     /// Tags about the member list.
     pub(super) member_tags: Text<1024>,
     pub(super) user_tags: Tags,
+    pub(super) health: Text<1024>,
     pub(super) carries: bool,
     pub(super) low_power: bool,
     pub(super) leaving: bool,
@@ -78,8 +79,17 @@ impl OwnRecords {
     /// Signs our card. `now_ms`: the time of day, Unix milliseconds.
     pub(super) fn sign_card(&mut self, now_ms: u64) -> Record {
         let ver = self.next_ver();
-        let CardContent { addrs, keys, tags, member_tags, user_tags, carries, low_power, leaving } =
-            &self.card;
+        let CardContent {
+            addrs,
+            keys,
+            tags,
+            member_tags,
+            user_tags,
+            health,
+            carries,
+            low_power,
+            leaving,
+        } = &self.card;
         let carries = carries.then_some(CARRIES);
         let capabilities =
             CAPABILITIES.into_iter().chain(carries).chain(low_power.then_some(LOW_POWER));
@@ -100,9 +110,10 @@ impl OwnRecords {
                 tags => break tags.unwrap_or_default(),
             }
         };
-        // The user's tags get only the room that is left.
+        // The user's tags and then the health report get only the room that is left.
         let tags = user_tags
             .words()
+            .chain(health.split_whitespace().map(str::to_owned))
             .fold(tags, |all, word| Text::new(format!("{} {word}", &*all)).unwrap_or(all));
         let card = Card {
             key: self.crypto.key(),
@@ -223,6 +234,12 @@ mod tests {
         let card = signed.card().expect("a card");
         assert!(card.speaks(STREAMS) && !card.speaks(CARRIES) && card.speaks("heir=a:b"));
         own.card.carries = true;
+        own.card.user_tags = Tags::parse(["role=nas"]).expect("valid");
+        own.card.health = Text::new(format!("health=a {}", "p=b ".repeat(250))).expect("fits");
+        let signed = own.sign_card(0);
+        let card = signed.card().expect("a card");
+        assert!(card.speaks("heir=a:b") && card.speaks("health=a"));
+        assert_eq!(Tags::of(card), own.card.user_tags, "a report displaces nothing");
         // The longest list of successors (see `peers::successors`) leaves room for every capability.
         own.card.tags = Text::new("h".repeat(944)).expect("fits");
         let signed = own.sign_card(0);
