@@ -124,13 +124,13 @@ fn none(wrong: Vec<String>) {
 const MAY_KNOW: [(&str, &str); 7] = [
     ("wire", "mesh pieces mail streams folders members"),
     ("logs", ""),
-    ("alarms", ""),
-    ("hooks", "os mesh text settings alarms wire"),
+    ("alarms", "health"),
+    ("hooks", "os mesh text settings alarms wire health"),
     ("link", "os store net text pieces"),
     (
         "cli",
         "api settings store mesh pieces mail text actors streams os members net wire hooks link \
-         backoff",
+         backoff health",
     ),
     ("daemon", "actors api cli logs mail mesh net alarms settings store text wire os members"),
 ];

@@ -1,16 +1,17 @@
-//! Alarms: lasting problems of this daemon that a person should know about. `kith status`, `/readyz` and `kith doctor`
-//! show them.
+//! Alarms: how the actors put their findings on the list of problems.
 //!
-//! The module that detects a problem raises an alarm, and clears the alarm when the problem is over. Alarms are the
-//! current state; the log has the history.
+//! The module that detects a problem raises an alarm, and clears the alarm when the problem is over.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
 use utoipa::ToSchema;
 
-/// The topic of an alarm. Each topic has at most one alarm.
+use crate::health::Kind;
+
+/// The part of the daemon that an alarm comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Topic {
@@ -42,74 +43,107 @@ pub enum Topic {
     Hooks,
 }
 
-/// The alarms of one daemon. Clones share one list.
+/// What is wrong, with a text that also says what to do.
+pub type Alarm = (Kind, String);
+
+/// The alarms of one daemon. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct Alarms(Arc<Mutex<BTreeMap<Topic, String>>>);
+pub struct Alarms(Arc<Shared>);
+
+#[derive(Debug, Default)]
+struct Shared {
+    raised: Mutex<BTreeMap<Topic, Vec<Alarm>>>,
+    changed: Notify,
+}
 
 impl Alarms {
-    /// Raises an alarm. The text says what is wrong and what to do, and replaces the text of an earlier alarm on this
-    /// topic.
-    pub fn raise(&self, topic: Topic, text: impl Into<String>) {
-        self.lock().insert(topic, text.into());
-    }
-
-    /// Clears the alarm on this topic.
-    pub fn clear(&self, topic: Topic) {
-        self.lock().remove(&topic);
-    }
-
-    /// The text of the alarm on this topic.
-    pub fn text(&self, topic: Topic) -> Option<String> {
-        self.lock().get(&topic).cloned()
-    }
-
-    /// Clears every alarm with this text. One cause may raise alarms with the same text on several topics.
-    pub fn clear_all(&self, text: &str) {
-        self.lock().retain(|_, said| said != text);
-    }
-
-    /// The texts of all alarms, without duplicates.
-    pub fn all(&self) -> Vec<String> {
-        let mut texts: Vec<String> = Vec::new();
-        for text in self.lock().values() {
-            if !texts.contains(text) {
-                texts.push(text.clone());
-            }
+    /// Replaces the alarms on a topic.
+    pub fn set(&self, topic: Topic, alarms: impl IntoIterator<Item = Alarm>) {
+        let alarms = Vec::from_iter(alarms);
+        let mut raised = self.lock();
+        let known = raised.entry(topic).or_default();
+        if *known != alarms {
+            *known = alarms;
+            self.recheck();
         }
-        texts
     }
 
-    /// The topics of all alarms.
+    /// Replaces the alarms on a topic by one.
+    pub fn raise(&self, topic: Topic, kind: Kind, text: impl Into<String>) {
+        self.set(topic, [(kind, text.into())]);
+    }
+
+    /// Clears the alarms on a topic.
+    pub fn clear(&self, topic: Topic) {
+        self.set(topic, []);
+    }
+
+    /// Clears the alarms of a kind on all topics.
+    pub fn clear_kind(&self, kind: Kind) {
+        self.lock().values_mut().for_each(|alarms| alarms.retain(|alarm| alarm.0 != kind));
+        self.recheck();
+    }
+
+    /// The text of the first alarm on a topic.
+    pub fn text(&self, topic: Topic) -> Option<String> {
+        Some(self.lock().get(&topic)?.first()?.1.clone())
+    }
+
+    /// All alarms.
+    pub fn all(&self) -> Vec<Alarm> {
+        self.lock().values().flatten().cloned().collect()
+    }
+
+    /// The topics that have an alarm.
     pub fn topics(&self) -> Vec<Topic> {
-        self.lock().keys().copied().collect()
+        let raised = self.lock();
+        raised.iter().filter(|(_, alarms)| !alarms.is_empty()).map(|(topic, _)| *topic).collect()
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Topic, String>> {
-        // Every change is a single call on the map, so a panic cannot leave the map half changed.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Says that the list of problems may have changed.
+    pub fn recheck(&self) {
+        self.0.changed.notify_one();
     }
+
+    /// Waits for [`recheck`](Self::recheck). Only for one caller.
+    pub async fn changed(&self) {
+        self.0.changed.notified().await;
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Topic, Vec<Alarm>>> {
+        // No change of the map can panic halfway.
+        self.0.raised.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The alarm about a failed save. `of_disk` says why the whole disk takes no writes, if that is so.
+pub fn unsaved(of_disk: Option<String>, text: String) -> Alarm {
+    of_disk.map_or((Kind::Unsaved, text), |why| (Kind::StateDisk, why))
 }
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
 
     #[test]
-    fn a_topic_has_one_alarm_until_it_is_cleared() {
+    fn a_topic_has_its_alarms_until_they_are_cleared_and_only_a_change_is_announced() {
         let alarms = Alarms::default();
         let same = alarms.clone();
-        alarms.raise(Topic::Mail, "the disk is full");
-        alarms.raise(Topic::Mail, "the disk is read-only");
-        alarms.raise(Topic::AddressBook, "it cannot be saved");
-        assert_eq!(same.all(), ["it cannot be saved", "the disk is read-only"]);
+        alarms.raise(Topic::Mail, Kind::StateDisk, "full");
+        alarms.raise(Topic::Mail, Kind::StateDisk, "read-only");
+        alarms.raise(Topic::AddressBook, Kind::Unsaved, "locked");
         assert_eq!(same.topics(), [Topic::AddressBook, Topic::Mail]);
-        alarms.raise(Topic::StateDirectory, "the disk is read-only");
-        assert_eq!(same.all(), ["it cannot be saved", "the disk is read-only"], "told once");
-        alarms.clear_all("the disk is read-only");
-        assert_eq!(alarms.topics(), [Topic::AddressBook]);
-        same.clear(Topic::Mail);
-        assert_eq!(alarms.all(), ["it cannot be saved"]);
-        assert_eq!(alarms.text(Topic::AddressBook).as_deref(), Some("it cannot be saved"));
-        assert_eq!(alarms.text(Topic::Mail), None);
+        assert_eq!(same.text(Topic::Mail).as_deref(), Some("read-only"));
+        assert!(same.changed().now_or_never().is_some());
+        alarms.raise(Topic::Mail, Kind::StateDisk, "read-only");
+        alarms.clear(Topic::Hooks);
+        assert!(same.changed().now_or_never().is_none());
+        alarms.raise(Topic::StateDirectory, Kind::StateDisk, "read-only");
+        alarms.clear_kind(Kind::StateDisk);
+        assert_eq!(same.all(), [(Kind::Unsaved, "locked".into())]);
+        alarms.clear(Topic::AddressBook);
+        assert_eq!(same.topics(), []);
     }
 }

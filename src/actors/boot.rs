@@ -22,7 +22,7 @@ use crate::mesh::topology::Identity;
 use crate::mesh::view::View;
 use crate::net::cadence::Cadence;
 use crate::net::session::LinkContext;
-use crate::settings::{Loaded, Sources};
+use crate::settings::{HealthSettings, Loaded, Sources};
 use crate::store::book_db::BookDb;
 use crate::store::folders::FolderStore;
 use crate::store::letters::LetterStore;
@@ -110,6 +110,8 @@ pub struct Boot {
     pub mail: watch::Sender<Arc<MailView>>,
     /// The alarms that `node status` shows.
     pub alarms: Alarms,
+    /// Publishes the settings for the list of problems.
+    pub health: watch::Sender<HealthSettings>,
     /// Set by the Supervisor if the daemon must start again after it has stopped.
     pub restarts: Arc<AtomicBool>,
     /// Starts Control.

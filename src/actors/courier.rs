@@ -30,6 +30,7 @@ use super::notices::Notices;
 use super::policy;
 use super::worker::Workers;
 use crate::alarms::{Alarms, Topic};
+use crate::health::Kind;
 use crate::hooks::Dispatcher;
 use crate::mail::courier::Courier as CourierCore;
 use crate::mail::event::{AskId, Effect, Event};
@@ -214,7 +215,7 @@ impl Driver for CourierDriver {
             Effect::StateChanged { id, to, state, why } => actor.letter_changed(id, to, state, why),
             Effect::Clock(ref alarm) => {
                 match alarm {
-                    Some(text) => actor.ports.alarms.raise(Topic::Clock, text.clone()),
+                    Some(text) => actor.ports.alarms.raise(Topic::Clock, Kind::Clock, text.clone()),
                     None => actor.ports.alarms.clear(Topic::Clock),
                 }
                 actor.ports.cores.tell(wiring::courier(effect));

@@ -7,7 +7,8 @@ use actix::{Actor, ActorContext, AsyncContext, Context, Handler};
 
 use super::lifeline::Lifeline;
 use super::messages::{SaveBook, SaveDirectory, Stop};
-use crate::alarms::{Alarms, Topic};
+use crate::alarms::{Alarms, Topic, unsaved};
+use crate::health::Kind;
 use crate::net::cadence::{self, Cadence};
 use crate::store::book_db::BookDb;
 use crate::store::directory::DirectoryStore;
@@ -53,26 +54,19 @@ impl Disk {
         let Some(dir) = self.book.dir() else { return };
         let why = check_room(&dir.join("state"), 0).err();
         let why = why.and_then(|error| error.why_nothing_is_saved());
-        if why.is_none()
-            && let Some(text) = self.alarms.text(Topic::StateDirectory)
-        {
-            // A full disk also raises an alarm about letters, with the same text. Both alarms are cleared here, because
-            // the alarm about letters would otherwise stay until the next letter, perhaps for hours.
-            self.alarms.clear_all(&text);
+        match why {
+            Some(why) => self.alarms.raise(Topic::StateDirectory, Kind::StateDisk, why),
+            // The alarm about letters would otherwise stay until the next letter, perhaps for hours.
+            None if self.alarms.text(Topic::StateDirectory).is_some() => {
+                self.alarms.clear_kind(Kind::StateDisk);
+            }
+            None => {}
         }
-        self.set_alarm(Topic::StateDirectory, why);
         let lost = [Topic::AddressBookLost, Topic::MailLost, Topic::FilesLost, Topic::FoldersLost];
         for (topic, loss) in lost.into_iter().zip(losses(dir)) {
-            self.set_alarm(topic, loss);
+            self.alarms.set(topic, loss.map(|text| (Kind::DatabaseLost, text)));
         }
         ctx.run_later(self.cadence.wait(LOOK_EVERY, cadence::LONG), Disk::look);
-    }
-
-    fn set_alarm(&self, topic: Topic, text: Option<String>) {
-        match text {
-            Some(text) => self.alarms.raise(topic, text),
-            None => self.alarms.clear(topic),
-        }
     }
 }
 
@@ -106,7 +100,7 @@ impl Handler<SaveBook> for Disk {
                 if !std::mem::replace(&mut self.failing, true) {
                     log::error!("{text}");
                 }
-                self.alarms.raise(Topic::AddressBook, error.why_nothing_is_saved().unwrap_or(text));
+                self.alarms.set(Topic::AddressBook, [unsaved(error.why_nothing_is_saved(), text)]);
                 Err(why)
             }
         }

@@ -27,6 +27,7 @@ use super::messages::{CarriedArrived, LabelsPinned, StreamOpened};
 use super::policy;
 use super::send::try_send;
 use crate::alarms::{Alarms, Topic};
+use crate::health::Kind;
 use crate::mesh::NodeId;
 use crate::mesh::view::View;
 use crate::net::counters::LinkCounters;
@@ -152,7 +153,7 @@ impl Forwarder {
         let offers = keys.bind(&named, self.directory());
         match keys.problems(&named, self.directory()).join("; ") {
             none if none.is_empty() => self.ports.alarms.clear(Topic::Offers),
-            problems => self.ports.alarms.raise(Topic::Offers, problems),
+            problems => self.ports.alarms.raise(Topic::Offers, Kind::PortOffer, problems),
         }
         self.save_keys(keys, ctx);
         self.connections.forget_offers(|port| offers.iter().all(|offer| offer.port() != port));

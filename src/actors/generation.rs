@@ -310,6 +310,7 @@ impl Generation {
             probe: to(&self.mesh.heartbeat),
             trace: to(&self.mesh.topology),
             shout: to(&self.mesh.topology),
+            topology: to(&self.mesh.topology),
             query: to(&self.mesh.topology),
             share: to(&self.exchange),
             get_file: to(&self.exchange),

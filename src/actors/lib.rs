@@ -7,5 +7,6 @@ pub mod actors;
 pub mod alarms;
 pub mod hooks;
 
+pub use kith_health::health;
 pub use kith_net::*;
 pub use kith_settings::{logs, settings};

@@ -14,6 +14,7 @@ use super::messages::{
     ChangeMembers, MayJoin, MembersWanted, Redeem, Refused, StatementsWanted, SummaryWanted,
 };
 use crate::alarms::{Alarms, Topic};
+use crate::health::Kind;
 use crate::members::frame::Rejection;
 use crate::members::statement::Signed;
 use crate::members::{Effect, Event, Members as MembersCore, Outcome, Refusal, Saved};
@@ -85,7 +86,7 @@ impl Members {
         if problems.is_empty() {
             self.ports.alarms.clear(Topic::Members);
         } else {
-            self.ports.alarms.raise(Topic::Members, problems.join("; "));
+            self.ports.alarms.raise(Topic::Members, Kind::MemberList, problems.join("; "));
         }
     }
 

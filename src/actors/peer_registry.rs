@@ -20,6 +20,7 @@ use super::notices::Notices;
 use super::policy;
 use super::send::send_unbounded;
 use crate::alarms::{Alarms, Topic};
+use crate::health::Kind;
 use crate::mesh::access::Access;
 use crate::mesh::failure_detector;
 use crate::mesh::peers::{CloseReason, ConnectionEnd, DialError, Effect, Event, Peers};
@@ -411,7 +412,7 @@ impl Driver for RegistryDriver {
             }
             Effect::Double(true) => {
                 log::warn!("{SAME_KEY}");
-                actor.alarms.raise(Topic::Identity, SAME_KEY);
+                actor.alarms.raise(Topic::Identity, Kind::DuplicateKey, SAME_KEY);
             }
             Effect::Double(false) => actor.alarms.clear(Topic::Identity),
             Effect::Remember { urgent } => {

@@ -11,10 +11,11 @@ use super::messages::{
     LetterWanted, LettersWanted, MembersWanted, OpenForward, OpenPort, PeersWanted,
     PendingRestartWanted, PinsWanted, PlanSharing, Probe, Pull, Push, RefreshRouterPort,
     RelaysWanted, Reload, ResolveConflict, RestoreFile, SettingsWanted, Share, Shout, Shutdown,
-    StartQuery, StatusWanted, StopOffer, StopTransfer, Trace, UnpinLabel, VersionsWanted,
+    StartQuery, StatusWanted, StopOffer, StopTransfer, Tell, Trace, UnpinLabel, VersionsWanted,
     WebUiAccess, WhyWanted,
 };
 use crate::hooks::Dispatcher;
+use crate::mesh::topology::Topology;
 
 /// The recipients. Each field is named after its request.
 pub struct Services {
@@ -42,6 +43,8 @@ pub struct Services {
     pub trace: Recipient<Trace>,
     /// Topology: sends a text to all nodes.
     pub shout: Recipient<Shout>,
+    /// Topology: puts the health report on this node's card.
+    pub topology: Recipient<Tell<Topology>>,
     /// Topology: starts a query.
     pub query: Recipient<StartQuery>,
     /// Exchange: shares a file or directory.

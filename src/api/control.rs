@@ -18,6 +18,7 @@ use super::shapes::{self, Shaped};
 use crate::actors::boot::{ControlHandle, ControlParts, StartControl};
 use crate::actors::messages::{Answers, Stop};
 use crate::actors::{Lifeline, send_unbounded, to};
+use crate::api::health::monitor;
 use crate::api::http::server::{Endpoint, serve_at};
 use crate::api::messages::hermes;
 use crate::api::peers::export;
@@ -120,6 +121,11 @@ impl Control {
             );
         }
         let hooks = context.services.hooks.clone();
+        let monitor = monitor::serve(context.clone(), self.cadence.clone());
+        ctx.spawn(monitor.into_actor(self).map(|(), _, ctx| {
+            log::error!("the health monitor failed");
+            ctx.stop();
+        }));
         ctx.spawn(remote_ui::server::serve(context).into_actor(self));
         // Scripts wait for a new file after a start, even if the address is the same. `stay_found` reports failures.
         if let Err(error) =

@@ -34,8 +34,9 @@ use super::shapes::{FolderEvent, Shaped, Whole};
 use crate::actors::messages::{MailView, PiecesView};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::{Code, Failure};
+use crate::api::health::assess;
 use crate::api::http::access::Credentials;
-use crate::api::peers::read::{folders_now, status_now};
+use crate::api::peers::read::status_of;
 use crate::logs::{self, Lines};
 use crate::mesh::view::View;
 use folders::write_folder_events;
@@ -169,13 +170,13 @@ impl EventWriter {
                     return None;
                 }
                 self.status_at = Instant::now() + STATUS_PERIOD;
-                let folders = folders_now(&self.context).await;
                 // If the registry is too busy to answer, the next status is sent two seconds later.
-                if let Ok(status) = status_now(&self.context, folders.as_deref()).await {
-                    event("status", status, &mut text);
-                }
-                if let Some(folders) = folders {
-                    write_folder_events(&folders, &mut self.folders, &mut text);
+                if let Ok(assessment) = assess(&self.context).await {
+                    event("status", status_of(&self.context, &assessment), &mut text);
+                    if let Some(folders) = assessment.folders {
+                        let folders = Vec::from_iter(folders.into_values());
+                        write_folder_events(&folders, &mut self.folders, &mut text);
+                    }
                 }
             }
             // The graph, the files, the letters and the log take turns, so that many changes of one cannot delay the

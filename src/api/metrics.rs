@@ -7,6 +7,7 @@ mod api;
 mod files;
 mod folders;
 mod forwards;
+mod health;
 mod limits;
 mod mail;
 mod mesh;
@@ -25,11 +26,11 @@ use super::folders::hosting::{HostedReplica, hosted};
 use super::operation::operations;
 use crate::actors::messages::{
     ConfigWanted, FiguresWanted, ForwardsReport, ForwardsWanted, MailFigures, MailView, PeerRow,
-    PeersWanted, PiecesView, RegistryStatus, SettingRow, StatusWanted,
+    PeersWanted, PiecesView, RegistryStatus, SettingRow,
 };
 use crate::api::common::answers::ask;
 use crate::api::common::context::ApiContext;
-use crate::api::peers::read::folders_now;
+use crate::api::health::{NetworkHealth, assess};
 use crate::mesh::view::View;
 
 /// The media type of OpenMetrics 1.0.
@@ -39,6 +40,7 @@ const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset
 /// missing.
 struct Scrape {
     status: Option<RegistryStatus>,
+    health: Option<NetworkHealth>,
     peers: Option<Vec<PeerRow>>,
     figures: Option<MailFigures>,
     settings: Option<Vec<SettingRow>>,
@@ -53,21 +55,25 @@ struct Scrape {
 impl Scrape {
     async fn of(context: &ApiContext) -> Scrape {
         let services = &context.services;
-        let (status, peers, figures, settings, folders, hosted, forwards) = tokio::join!(
-            ask("registry", &services.status, StatusWanted),
+        let (assessment, peers, figures, settings, hosted, forwards) = tokio::join!(
+            assess(context),
             ask("registry", &services.peers, PeersWanted),
             ask("courier", &services.figures, FiguresWanted),
             ask("supervisor", &services.config, ConfigWanted),
-            folders_now(context),
             hosted(context),
             ask("forwarder", &services.forwards, ForwardsWanted),
         );
+        let assessment = assessment.ok();
         Scrape {
-            status: status.ok(),
+            status: assessment.as_ref().map(|found| found.registry.clone()),
+            health: (assessment.as_ref()).map(|found| NetworkHealth {
+                devices: found.devices(),
+                problems: found.problems(),
+            }),
             peers: peers.ok(),
             figures: figures.ok(),
             settings: settings.ok(),
-            folders,
+            folders: assessment.and_then(|found| Some(found.folders?.into_values().collect())),
             hosted: hosted.ok(),
             forwards: forwards.ok(),
             view: context.view(),
@@ -81,6 +87,7 @@ impl Scrape {
 fn text(context: &ApiContext, seen: &Scrape) -> Result<String, std::fmt::Error> {
     let mut sheet = MetricSheet::new("kith");
     node::add_to(&mut sheet, context, seen);
+    health::add_to(&mut sheet, seen);
     mesh::add_to(&mut sheet, context, seen);
     files::add_to(&mut sheet, seen);
     folders::add_to(&mut sheet, seen);

@@ -14,6 +14,7 @@ mod events;
 mod files;
 pub mod folders;
 mod forwards;
+pub mod health;
 pub mod hooks;
 mod http;
 pub mod members;

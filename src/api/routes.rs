@@ -34,6 +34,7 @@ modules! {
     folders::conflicts, folders::control, folders::discarding, folders::files, folders::history, folders::leftovers,
     folders::hosting, folders::replicas,
     folders::list, folders::membership, folders::offers, folders::roster, folders::sharing, folders::wait, forwards,
+    health::routes,
     hooks, members, members::invitation, members::invitations, messages::conversations, messages::letters, metrics,
     openapi, peers::commands, peers::query, peers::read, peers::tags, restart, settings, ui::remote_ui, ui::session
 }

@@ -3,6 +3,7 @@
 mod cluster;
 mod folders;
 mod forwards;
+mod health;
 mod help;
 pub mod hooks;
 mod letters;
@@ -26,6 +27,7 @@ use clap_complete::Shell;
 
 pub use self::cluster::{QueryArgs, TagArgs, TagSelection};
 pub use self::forwards::{ForwardArgs, OfferArgs};
+pub use self::health::{MuteArgs, StatusArgs};
 pub use self::hooks::{EventsArgs, HooksArgs};
 pub use self::link::LinkArgs;
 pub use self::members::{
@@ -294,12 +296,17 @@ pub enum Verb {
         #[arg(long)]
         dry_run: bool,
     },
-    /// Show this device's status and problems
+    /// Show this device's status, and the problems of all devices
     #[command(after_help = help::STATUS)]
-    Status {
-        /// Output options.
-        #[command(flatten)]
-        show: ShowLive,
+    Status(StatusArgs),
+    /// Stop counting a known problem on this device
+    #[command(after_help = help::MUTE)]
+    Mute(MuteArgs),
+    /// Count a muted problem again
+    #[command(after_help = help::MUTE)]
+    Unmute {
+        /// The id that `status` shows, or a kind such as disk-full
+        problem: String,
     },
     /// List the other devices, and whether they are online
     #[command(name = "devices", visible_alias = "peers", after_help = help::PEERS)]

@@ -54,7 +54,9 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
             }
             reload(&done)
         }
-        Verb::Status { .. }
+        Verb::Mute(args) => super::health::mute(client, &args.problem, true, args.seconds)?,
+        Verb::Unmute { problem } => super::health::mute(client, problem, false, None)?,
+        Verb::Status(_)
         | Verb::Peers { .. }
         | Verb::Top
         | Verb::Up(_)

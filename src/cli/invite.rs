@@ -1,12 +1,10 @@
 //! `node invite`: prints a line that lets another machine join, also as a QR code.
 
-use std::io::IsTerminal;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use qrcode::render::unicode::Dense1x2;
 use qrcode::{EcLevel, QrCode};
-use ratatui::crossterm::terminal;
 
 use super::args::{Flags, InviteArgs, Limit};
 use super::client::{Client, Reply};
@@ -40,9 +38,8 @@ pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<
     }
     let invitation = reply.body()?;
     let mut beside = String::new();
-    if args.qr || (style.terminal && std::io::stderr().is_terminal() && !args.no_qr) {
-        let room = terminal::size().ok().filter(|_| !args.qr);
-        beside += &picture(&invitation.line, style.color, room);
+    if args.qr {
+        beside += &picture(&invitation.line, style.color, None);
     }
     beside += &about(&invitation);
     if let Some((before, replacement)) = before.zip(invitation.replacement) {
@@ -50,7 +47,13 @@ pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<
         let old = invitation.terms.as_ref().and_then(|terms| terms.replaces.as_deref());
         beside += &succession::outlook(old.unwrap_or_default(), replacement, &before, &after);
     }
-    print_aside(&beside);
+    if style.is_for_people() {
+        print_aside(&format!("On the other device, run the command below.\n{beside}\n"));
+        return print(&format!("{PROGRAM} up {}\n", invitation.line));
+    }
+    print_aside(&format!(
+        "On the other device, run {PROGRAM} up followed by the invitation below.\n{beside}"
+    ));
     print(&format!("{}\n", invitation.line))
 }
 
@@ -97,22 +100,19 @@ fn reach_warning(invitation: &Invitation) -> Option<String> {
         Ok(addr) => addr.is_ipv4() && is_public(addr.ip()),
         Err(_) => true,
     };
-    let mut text = if invitation.private_only {
-        format!(
-            "Warning: this invitation only has private addresses ({}), so devices outside this local network or VPN cannot dial this one.\n",
+    if invitation.private_only {
+        return Some(format!(
+            "It only has private addresses ({}): it works in this local network or VPN, and on a server with a public \
+             address. For other places, see {KITH} doctor.\n",
             escape(&invitation.addrs.join(", "))
-        )
-    } else if problem.is_some() && !invitation.addrs.iter().any(needs_no_router) {
-        "Warning: the only public addresses in this invitation are IPv6, which home routers often block.\n".into()
-    } else {
-        return None;
-    };
-    if let Some((router, why)) = problem {
-        text += &format!(
-            "The router {router} forwards no port: {}.\n",
-            escape(why).trim_end_matches('.')
-        );
+        ));
     }
+    let (router, why) = problem.filter(|_| !invitation.addrs.iter().any(needs_no_router))?;
+    let mut text = format!(
+        "Warning: the only public addresses in this invitation are IPv6, which home routers often block.\n\
+         The router {router} forwards no port: {}.\n",
+        escape(why).trim_end_matches('.')
+    );
     text += "A device with a public address can still join: it prints a command to run here. For others, enable UPnP or \
              PCP on the router, or forward the port and set network.controller.listen.advertise.\n";
     Some(text)
@@ -133,8 +133,7 @@ fn limits(terms: &IssuedInvitation) -> String {
 
 /// Explains the invitation.
 fn about(invitation: &Invitation) -> String {
-    let mut text =
-        format!("On the other device, run {PROGRAM} up followed by the invitation below.\n");
+    let mut text = String::new();
     let limits = invitation.terms.as_ref().map(limits);
     text += match invitation.has_secret {
         _ if limits.is_some() => limits.as_deref().unwrap_or_default(),
@@ -210,13 +209,11 @@ mod tests {
     #[test]
     fn it_is_said_who_can_join() {
         insta::assert_snapshot!(about(&invitation()), @"
-        On the other device, run kith up followed by the invitation below.
         Anyone who has it can join your network, so send it privately.
         ");
         let open =
             Invitation { has_secret: false, reachable: false, known_only: true, ..invitation() };
         insta::assert_snapshot!(about(&open), @"
-        On the other device, run kith up followed by the invitation below.
         This network has no secret: anyone who can reach it can join, even without an invitation.
         To close it, set the same network.secret on each device and restart kith there.
         It works on this device only: others cannot dial 127.0.0.1:8100. The settings network.controller.listen.addr and advertise set the addresses at which others reach it.
@@ -237,10 +234,9 @@ mod tests {
         };
         let private = about(&with("192.168.1.5:8100", true));
         assert!(private.contains("only has private addresses (192.168.1.5:8100)"), "{private}");
-        assert!(
-            private.contains("The router 192.168.1.1 forwards no port: it does not respond to")
-        );
-        assert!(about(&with("[2001:db8::5]:8100", false)).contains("are IPv6"));
+        assert!(!private.contains("Warning") && !private.contains("router"), "{private}");
+        let ipv6 = about(&with("[2001:db8::5]:8100", false));
+        assert!(ipv6.contains("are IPv6") && ipv6.contains("The router 192.168.1.1 forwards no"));
         for public in ["203.0.113.7:8100", "home.example:8100"] {
             assert_eq!(reach_warning(&with(public, false)), None);
         }

@@ -20,6 +20,7 @@ mod error;
 mod files;
 mod folders;
 mod forward;
+mod health;
 mod hooks;
 mod interrupt;
 mod invite;
@@ -144,7 +145,7 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         Verb::Offer(args) => forward::offer(flags, args, style),
         verb => {
             let client = client::Client::to(daemon::find(flags)?);
-            if matches!(verb, Verb::Status { show } if !show.json) {
+            if matches!(verb, Verb::Status(args) if !args.show.json) {
                 setup::warn_of_listen_address(&own_node::for_reading(flags));
             }
             match queries::show(&client, verb, style) {

@@ -8,22 +8,18 @@ use super::client::{ASK_TIMEOUT, Client, Reply, parse};
 use super::error::CliError;
 use super::terminal_style::{TerminalStyle, print};
 use super::watch::{PERIOD, Snapshot, repeat, watch};
-use super::{folders, offline, summary, table};
+use super::{folders, health, offline, table};
 use crate::api::folders::Folders;
 use crate::api::op;
 use crate::api::operation::Request;
 use crate::api::requests::{AskWho, Config, Forwards, Ping};
-use crate::api::shapes::{Graph, Letter, Letters, Peers, Pieces, Relays, Status, Transfers, Why};
+use crate::api::shapes::{Graph, Letter, Letters, Peers, Pieces, Relays, Transfers, Why};
 use crate::store::unix_ms;
 
 /// Performs the verb; `None` if it belongs to another module.
 pub fn show(client: &Client, verb: &Verb, style: TerminalStyle) -> Option<Result<(), CliError>> {
     Some(match verb {
-        Verb::Status { show } => {
-            live(client, &op::status(), *show, style, |status: Status, _, style| {
-                Ok(table::status(&status, &summary::rows(client, &status.version), style))
-            })
-        }
+        Verb::Status(args) => health::status(client, args, style),
         Verb::Peers { show, only } => {
             let request = op::peers().with_some("tag", only.parameter());
             live(client, &request, *show, style, |peers: Peers, now, style| {
@@ -145,7 +141,7 @@ fn ping(client: &Client, who: &str, json: bool, again: bool) -> Result<(), CliEr
 }
 
 /// Shows the answer once, or repeatedly.
-fn live<T: DeserializeOwned>(
+pub(super) fn live<T: DeserializeOwned>(
     client: &Client,
     request: &Request<T>,
     show: ShowLive,

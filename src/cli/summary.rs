@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::client::Client;
 use super::error::CliError;
-use super::receive::unreceived;
+use super::receive::{is_superseded, last_messages, unreceived};
 use crate::api::folders::{Folders, quantity};
 use crate::api::op;
 use crate::api::shapes::{Deliveries, Delivery, DeliveryState, NodeState, Peer};
@@ -132,13 +132,12 @@ fn files(all: &Deliveries) -> String {
 
 /// Number of recent files that have failed, and that no file of the same name in a later message has replaced.
 fn recent_failures(files: &[Delivery], now_ms: u64) -> usize {
-    let last_message: BTreeMap<_, _> =
-        files.iter().map(|file| ((file.with.0, &file.name), file.message)).collect();
+    let last = last_messages(files);
     files
         .iter()
         .filter(|file| file.state == DeliveryState::Failed)
         .filter(|file| now_ms.saturating_sub(file.at_ms) < FAILURE_MS)
-        .filter(|file| last_message.get(&(file.with.0, &file.name)) == Some(&file.message))
+        .filter(|file| !is_superseded(file, &last))
         .count()
 }
 

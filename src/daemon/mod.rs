@@ -15,6 +15,7 @@ use crate::actors::policy::{self, setting_rows};
 use crate::actors::supervisor::{LongStart, run as run_actors};
 use crate::alarms::Alarms;
 use crate::api::control::{ControlConfig, starter};
+use crate::api::health::HealthState;
 use crate::api::join_info::JoinInfo;
 use crate::api::{DaemonInfo, Token};
 use crate::cli::{
@@ -41,6 +42,7 @@ use crate::settings::{
 use crate::store::book_db::BookDb;
 use crate::store::database::DbError;
 use crate::store::folders::FolderStore;
+use crate::store::health::HealthFile;
 use crate::store::identity::Identity;
 use crate::store::letters::LetterStore;
 use crate::store::log_file::{LogFile, Streams};
@@ -194,9 +196,7 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     })?;
     let start_ms = unix_ms();
     book.epoch = start_ms.max(book.epoch.saturating_add(1)).min(EPOCH_MAX);
-    // Another node on this machine, such as the system service, may use the default port.
-    let usual_port = loaded.origin("network.controller.listen.port") == Some("default");
-    let (socket, listen) = listen(settings, usual_port && sources.config_dir.is_none())?;
+    let (socket, listen) = listen(settings, picks_port(&sources, &loaded))?;
     let id = identity.id();
     let card = Card {
         network: bounded(&settings.network.name),
@@ -289,12 +289,20 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         recalled,
         mail,
         alarms,
+        health: control.facts.health.settings.clone(),
         restarts: Arc::default(),
         secret,
         control: starter(control),
         seed,
         loaded,
     })
+}
+
+/// Whether the daemon may take another port. Another node on this machine, such as the system service, may use the
+/// default one.
+fn picks_port(sources: &Sources, loaded: &Loaded) -> bool {
+    loaded.origin("network.controller.listen.port") == Some("default")
+        && sources.config_dir.is_none()
 }
 
 /// The bootstrap node that the bare program joins, because that node has taken the default port.
@@ -497,6 +505,12 @@ fn control(
     listen: SocketAddr,
     tally: Arc<LinkCounters>,
 ) -> Result<ControlConfig, CliError> {
+    let health = HealthState::open(
+        HealthFile(state.clone()),
+        loaded.settings.network.secret.clone(),
+        loaded.settings.health,
+        picks_port(&flags.sources(), loaded).then_some(listen.port()),
+    );
     let (has_state, runtime_dir) = (state.is_some(), || {
         // A daemon without a state directory writes its address and token to a runtime directory, so that verbs find
         // it.
@@ -532,6 +546,7 @@ fn control(
             token: Token::new(&token),
             tally,
             alarms: Alarms::default(),
+            health: Arc::new(health),
             entrance: JoinInfo::of(loaded),
             restart: Arc::new(InPlaceRestart::prepare(flags, loaded.state_dir.clone())),
         },

@@ -81,11 +81,15 @@ pub enum EventKind {
     Query,
     /// This node has started, and accepts commands.
     Started,
+    /// A device, this one or another, has a new problem.
+    Problem,
+    /// That problem is over.
+    ProblemEnded,
 }
 
 impl EventKind {
     /// All types.
-    pub const ALL: [EventKind; 19] = [
+    pub const ALL: [EventKind; 21] = [
         EventKind::NodeDown,
         EventKind::NodeUp,
         EventKind::Offline,
@@ -105,6 +109,8 @@ impl EventKind {
         EventKind::BroadcastMissed,
         EventKind::Query,
         EventKind::Started,
+        EventKind::Problem,
+        EventKind::ProblemEnded,
     ];
 
     /// The types that report a change of the devices at once.
@@ -138,6 +144,8 @@ impl EventKind {
             EventKind::BroadcastMissed => "broadcast-missed",
             EventKind::Query => "query",
             EventKind::Started => "started",
+            EventKind::Problem => "problem",
+            EventKind::ProblemEnded => "problem-ended",
         }
     }
 
@@ -163,6 +171,8 @@ impl EventKind {
                 | Self::Broadcast
                 | Self::BroadcastMissed
                 | Self::Query
+                | Self::Problem
+                | Self::ProblemEnded
         ) || Self::OF_DEVICES.contains(&self)
     }
 
@@ -175,7 +185,12 @@ impl EventKind {
     pub fn has_folder(self) -> bool {
         matches!(
             self,
-            Self::FolderSynced | Self::FolderConflict | Self::FolderProblem | Self::FolderOffered
+            Self::FolderSynced
+                | Self::FolderConflict
+                | Self::FolderProblem
+                | Self::FolderOffered
+                | Self::Problem
+                | Self::ProblemEnded
         )
     }
 }

@@ -36,6 +36,8 @@ pub struct Settings {
     pub pieces: PiecesSettings,
     /// The control API.
     pub control: ControlSettings,
+    /// Problems and notifications.
+    pub health: HealthSettings,
     /// Logs.
     pub log: LogSettings,
     /// Where state is kept.
@@ -220,6 +222,17 @@ pub struct ControlSettings {
     pub listen: SocketAddr,
     /// Loopback port of the Hermes text socket; 0 turns it off.
     pub hermes_port: u16,
+}
+
+/// `[health]`
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct HealthSettings {
+    /// How long a folder may lack a second copy or its backup.
+    #[serde(with = "crate::seconds")]
+    pub unsafe_after: Duration,
+    /// Whether new problems are shown on the desktop.
+    pub notify: bool,
 }
 
 /// `[log]`

@@ -124,6 +124,8 @@ pub(super) const ROWS: &[SettingSpec] = &[
     row("pieces.quota_bytes", Bytes { least: 0, most: 1_125_899_906_842_624 }, Applied),
     row("control.listen", Loopback, Restart),
     row("control.hermes_port", Whole { least: 0, most: 65_535 }, Restart),
+    row("health.unsafe_after", seconds(1.0, 31_536_000.0), Applied),
+    row("health.notify", Flag, Applied),
     row("log.format", Choice(&["text", "json"]), Applied),
     row("log.levels", ValueType::Levels { most: 1024 }, Applied),
     row("state.dir", Path, Restart),

@@ -22,6 +22,7 @@ use super::sync::DatabaseFile;
 use super::unix_ms;
 use crate::os::sync::sync_dir_of;
 use crate::os::{private, rename};
+use crate::store::activity;
 use crate::text::size;
 
 /// Size of redb's cache for each table, in bytes. A commit touches pages of most tables. A page that does not fit into
@@ -358,7 +359,7 @@ fn copy_tables(tables: &[Table], read: &ReadTransaction, to: &Database) -> Resul
             copy.insert(key.value(), value.value())?;
         }
     }
-    Ok(write.commit()?)
+    Ok(activity::commit(write)?)
 }
 
 /// Whether a full check of the file takes long.
@@ -421,7 +422,7 @@ pub(super) fn commit(database: &Database, changes: &[RowChange]) -> Result<(), r
             None => table.remove(change.key.as_slice())?,
         };
     }
-    Ok(write.commit()?)
+    Ok(activity::commit(write)?)
 }
 
 pub(super) fn encode<T: Serialize>(value: &T) -> Vec<u8> {

@@ -3,6 +3,7 @@
 //! Knows files and their formats, but no socket and no actor. A damaged file leads to an error that names a remedy,
 //! never to a panic.
 
+pub mod activity;
 pub mod archive;
 pub mod book_db;
 pub mod certificate;
@@ -12,6 +13,7 @@ pub mod departure;
 pub mod directory;
 pub mod folders;
 pub mod forwards;
+pub mod health;
 pub mod identity;
 mod key_file;
 pub mod letters;

@@ -5,6 +5,8 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
+use super::activity::Disk;
+use crate::os::Op;
 use crate::os::space::Space;
 use crate::os::sync::sync_dir_of;
 use crate::os::{self, access, private, rename};
@@ -103,7 +105,9 @@ const ROOM_MIN: u64 = 1024 * 1024;
 
 /// Checks that this many bytes can be written to a file in the state directory.
 pub fn check_room(path: &Path, bytes: u64) -> Result<(), StateError> {
-    let Ok(disk) = Space::at(path.parent().unwrap_or(path)) else { return Ok(()) };
+    let Ok(disk) = Disk::State.call(Op::Stat, || Space::at(path.parent().unwrap_or(path))) else {
+        return Ok(());
+    };
     if disk.read_only {
         return Err(StateError::ReadOnly(path.to_owned()));
     }
@@ -158,7 +162,8 @@ impl StateDir {
         let _one_at_a_time = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
         let target = self.path.join(name);
         let temporary = self.path.join(format!(".{name}.new"));
-        let result = replace(&temporary, &target, bytes, mode, durability);
+        let result =
+            Disk::State.call(Op::Write, || replace(&temporary, &target, bytes, mode, durability));
         result.map_err(|e| {
             // Only the first error matters. If the file cannot be removed, the next write removes it.
             let _ = fs::remove_file(&temporary);

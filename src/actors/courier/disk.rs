@@ -7,7 +7,7 @@ use std::time::Duration;
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 
 use super::Courier;
-use crate::alarms::Topic;
+use crate::alarms::{Topic, unsaved};
 use crate::mail::LetterId;
 use crate::mail::event::{Event, WriteId};
 use crate::mail::frame::padded;
@@ -101,9 +101,8 @@ impl Courier {
                 Ok(_) => alarms.clear(Topic::Mail),
                 Err(error) => {
                     let text =
-                        || format!("cannot store messages, so none are accepted or sent: {error}");
-                    let text = error.why_nothing_is_saved().unwrap_or_else(text);
-                    alarms.raise(Topic::Mail, text);
+                        format!("cannot store messages, so none are accepted or sent: {error}");
+                    alarms.set(Topic::Mail, [unsaved(error.why_nothing_is_saved(), text)]);
                 }
             }
             result

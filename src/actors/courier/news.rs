@@ -36,6 +36,9 @@ impl Courier {
         why: String,
     ) {
         self.add_event(LetterEvent::StateChanged { id, to, state, why });
+        if matches!(state, LetterState::Failed | LetterState::Expired) {
+            self.ports.alarms.recheck();
+        }
     }
 
     /// Queries the number of unread letters.

@@ -19,6 +19,8 @@ use crate::alarms::Topic;
 use crate::folders::FolderId;
 use crate::folders::frame::FolderFrame;
 use crate::folders::replica::inheritance::{self, Inheritance};
+use crate::folders::replica::protocol::Denial;
+use crate::health::Kind;
 use crate::mesh::NodeId;
 use crate::mesh::access::Access;
 use crate::mesh::record::HEIRS;
@@ -130,19 +132,19 @@ impl Folders {
         let failures = store.rows().into_iter().filter_map(|row| {
             let lack =
                 "some of its data is missing or damaged, so it deletes nothing; check its disk";
-            let lack = row.report.lacks_recent.then(|| lack.to_owned());
-            let failure = row.condition?.err().map(|denial| denial.to_string());
-            let (directory, why) = row.hosted.directory().zip(failure.or(lack))?;
-            Some(format!(
-                "encrypted replica {} in {}: {why}",
-                escape(&row.hosted.name),
-                directory.display()
-            ))
+            let advised = |kind: Kind, denial| (kind, format!("{denial}; {}", kind.remedy()));
+            let (kind, why) = match row.condition?.err() {
+                Some(denial) if denial != Denial::Full => advised(Kind::ReplicaStorage, denial),
+                None if row.report.lacks_recent => (Kind::ReplicaStorage, lack.to_owned()),
+                None if !row.is_full => return None,
+                _ => advised(Kind::ReplicaFull, Denial::Full),
+            };
+            let name = escape(&row.hosted.name);
+            let directory = row.hosted.directory()?;
+            Some((kind, format!("encrypted replica {name} in {}: {why}", directory.display())))
         });
-        match Vec::from_iter(failures.chain(store.unreadable().map(str::to_owned))).join("; ") {
-            none if none.is_empty() => self.ports.alarms.clear(Topic::Replicas),
-            failures => self.ports.alarms.raise(Topic::Replicas, failures),
-        }
+        let unreadable = store.unreadable().map(|why| (Kind::ReplicaStorage, why.to_owned()));
+        self.ports.alarms.set(Topic::Replicas, failures.chain(unreadable));
     }
 }
 

@@ -14,6 +14,7 @@ use super::sample::sample;
 use super::worker::{Task, Worker};
 use super::{Event, EventKind, NodeRef, Run};
 use crate::alarms::{Alarms, Topic};
+use crate::health::Kind;
 use crate::mesh::NodeId;
 use crate::mesh::access::Access;
 use crate::mesh::query::{QueryAnswer, QueryHandler};
@@ -375,7 +376,11 @@ impl Dispatcher {
             let more = problems.split_off(PROBLEMS_NAMED).len();
             problems.push(format!("and {more} more"));
         }
-        self.0.alarms.raise(Topic::Hooks, format!("{}; see {KITH} hooks", problems.join("; ")));
+        self.0.alarms.raise(
+            Topic::Hooks,
+            Kind::Hook,
+            format!("{}; see {KITH} hooks", problems.join("; ")),
+        );
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -35,7 +35,7 @@ pub struct Event {
     /// The name of that node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node_name: Option<String>,
-    /// Why a node is down or offline, or the kind of a folder's problem.
+    /// Why a node is down or offline, or the kind of a problem.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// How long the outage has lasted.
@@ -92,6 +92,39 @@ pub struct Event {
     /// Number of broadcasts that were missed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub missed: Option<u32>,
+    /// The problem's id, which is the same when it ends.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub problem_id: Option<String>,
+    /// Its severity: `critical` or `warning`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub severity: Option<String>,
+    /// When it began, in Unix milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub since_ms: Option<u64>,
+    /// The harmless first step; may be empty.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<String>,
+}
+
+/// A problem in an event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProblemRef {
+    /// Its id.
+    pub id: String,
+    /// The name of its kind.
+    pub kind: String,
+    /// The name of its severity.
+    pub severity: &'static str,
+    /// Its device.
+    pub node: NodeRef,
+    /// Its folder.
+    pub folder: Option<FolderRef>,
+    /// When it began, in Unix milliseconds.
+    pub since_ms: u64,
+    /// What is wrong.
+    pub text: String,
+    /// The harmless first step.
+    pub remedy: String,
 }
 
 /// A node in an event.
@@ -157,6 +190,10 @@ impl Event {
             query: None,
             payload: None,
             missed: None,
+            problem_id: None,
+            severity: None,
+            since_ms: None,
+            remedy: None,
         }
     }
 
@@ -235,6 +272,22 @@ impl Event {
     pub fn folder_problem(folder: &FolderRef, reason: &str, text: &str) -> Event {
         let summary = format!("folder {}: {text}", folder.name);
         Event::new(EventKind::FolderProblem, &summary).with_folder(folder).with_reason(reason)
+    }
+
+    /// A problem has begun, or with [`EventKind::ProblemEnded`], is over.
+    pub fn problem(event: EventKind, problem: ProblemRef) -> Event {
+        let ended = if event == EventKind::ProblemEnded { "ended: " } else { "" };
+        let folder = problem.folder.as_ref().map(|folder| format!("folder {}: ", folder.name));
+        let summary =
+            format!("{ended}{}: {}{}", problem.node.name, folder.unwrap_or_default(), problem.text);
+        let event = Event {
+            problem_id: Some(problem.id),
+            severity: Some(problem.severity.to_owned()),
+            since_ms: Some(problem.since_ms),
+            remedy: Some(problem.remedy),
+            ..Event::new(event, &summary).with_node(&problem.node).with_reason(&problem.kind)
+        };
+        problem.folder.iter().fold(event, Event::with_folder)
     }
 
     /// A node offers a folder.

@@ -19,5 +19,5 @@ mod worker;
 
 pub use crate::settings::EventKind;
 pub use dispatcher::{Dispatcher, HookStatus, TestRun};
-pub use event::{Event, FolderRef, MessageText, NodeRef};
+pub use event::{Event, FolderRef, MessageText, NodeRef, ProblemRef};
 pub use process::{Outcome, Run};

@@ -149,6 +149,8 @@ pub struct Presence {
     slept: Duration,
     /// After sleep, links look alive until they time out, so nodes that vanish until this time get time to return.
     settled_at: Time,
+    /// Whether our network has worked since the start.
+    has_worked: bool,
 }
 
 impl Presence {
@@ -227,6 +229,11 @@ impl Presence {
             let absent = Absent { node: named(view, node.id), state: node.state, outage };
             self.absent.insert(node.id, absent);
         }
+        // A single other node leaves no way to test our side, except by our address.
+        let works = !self.present.is_empty() || view.nodes.len() == 2 && host.primary.is_some();
+        if works && !std::mem::replace(&mut self.has_worked, true) {
+            self.miss_known(view, now);
+        }
         if !self.present.is_empty() {
             self.lost_together = false;
         } else if !lost.is_empty() {
@@ -244,6 +251,15 @@ impl Presence {
             }
         }
         reports
+    }
+
+    /// Our network works, so the nodes that are known and do not appear are down.
+    fn miss_known(&mut self, view: &View, now: Time) {
+        for node in view.nodes.iter().filter(|node| !node.state.is_online() && node.id != view.me) {
+            let outage = Outage::new(now, now + SETTLE);
+            let absent = Absent { node: named(view, node.id), state: node.state, outage };
+            self.absent.insert(node.id, absent);
+        }
     }
 
     fn forget_oldest(&mut self, keep: usize) {

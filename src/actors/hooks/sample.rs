@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{Event, EventKind, FolderRef, MessageText, NodeRef};
+use super::{Event, EventKind, FolderRef, MessageText, NodeRef, ProblemRef};
+use crate::health::Kind;
 use crate::mesh::NodeId;
 use crate::mesh::tags::Tags;
 use crate::settings::{Hook, is_id};
@@ -47,6 +48,19 @@ pub(super) fn sample(kind: EventKind, hook: &Hook) -> Event {
         EventKind::Broadcast => {
             let topic = hook.topics.first().map_or(NAME.into(), ToString::to_string);
             Event { topic: Some(topic), ..Event::broadcast(&node, NAME) }
+        }
+        EventKind::Problem | EventKind::ProblemEnded => {
+            let problem = ProblemRef {
+                id: "0".repeat(8),
+                kind: Kind::DiskFull.name().into(),
+                severity: "critical",
+                node,
+                folder: Some(folder),
+                since_ms: 0,
+                text: Kind::DiskFull.summary().into(),
+                remedy: Kind::DiskFull.remedy().into(),
+            };
+            Event::problem(kind, problem)
         }
         EventKind::Started => Event::started(),
         EventKind::Query => Event::query(&node, &hook.name, NAME),

@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 
 use crate::mesh::NodeId;
 pub use crate::mesh::peers::DialError;
-use crate::mesh::peers::{Command, Evidence, Nat, PeerRow, RouterPort};
+use crate::mesh::peers::{Command, Evidence, Nat, PeerProblem, PeerRow, RouterPort};
 use crate::mesh::query::{Query, QueryProgress};
 pub use crate::mesh::route::TraceReport;
 use crate::mesh::tags::{Keyword, Tags};
@@ -34,7 +34,7 @@ pub struct RegistryStatus {
     /// Whether this node has joined the network: it has a link, or there is no other node to join.
     pub joined: bool,
     /// Problems that need a person's attention; empty if there are none.
-    pub problems: Vec<String>,
+    pub problems: Vec<(PeerProblem, String)>,
     /// How well this machine runs the daemon, from 0 (well) to 8 (worst).
     pub health: u32,
     /// Counters by name, in stable order (`dials_begun`, `handshakes_failed`, …).

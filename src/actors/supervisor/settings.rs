@@ -28,6 +28,8 @@ impl Supervisor {
         logs::set(&log.levels, log.format);
         self.boot.shared.cadence.set_low_power(self.boot.loaded.settings.network.low_power);
         self.boot.voice.set_prints_pings(self.boot.loaded.settings.network.prints_pings());
+        self.boot.health.send_replace(self.boot.loaded.settings.health);
+        self.boot.alarms.recheck();
         // The hooks come first, because the Topology takes its query handlers from them.
         self.hooks.configure(self.boot.loaded.hooks.clone());
         if let Some(actors) = &mut self.actors {

@@ -15,6 +15,7 @@ use crate::alarms::Alarms;
 use crate::api::events::slots::StreamSlots;
 use crate::api::files::deliveries::TicketCache;
 use crate::api::files::save::SaveLinks;
+use crate::api::health::HealthState;
 use crate::api::http::access::{AllowedHosts, Token};
 use crate::api::members::join_info::JoinInfo;
 use crate::api::metrics::requests::Requests;
@@ -46,6 +47,8 @@ pub struct DaemonInfo {
     pub tally: Arc<LinkCounters>,
     /// Current problems of the daemon.
     pub alarms: Alarms,
+    /// The state behind the list of problems.
+    pub health: Arc<HealthState>,
     /// What other machines need to join.
     pub entrance: JoinInfo,
     /// Decides whether the daemon may restart itself.

@@ -24,6 +24,7 @@ use crate::folders::status::{
     Action, AfterRemoval, HistoryUsage, Hold, HoldReason, MassChange, MemberStatus, Polling,
     Presence, Stop,
 };
+use crate::health::discount_copies;
 use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
 use crate::mesh::view::View;
@@ -45,7 +46,10 @@ async fn folders(context: web::Data<ApiContext>) -> Answer<Folders> {
 
 /// The current status of all folders.
 pub(in crate::api) async fn current(context: &ApiContext) -> Result<Vec<Folder>, Failure> {
-    let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
+    let mut rows = ask("folders", &context.services.folders, FoldersWanted).await?;
+    for shown in &mut rows {
+        discount_copies(&mut shown.row, &context.facts.health.ledger());
+    }
     let view = context.view();
     Ok(rows.into_iter().map(|shown| described(shown, &view)).collect())
 }

@@ -15,6 +15,7 @@ use crate::folders::replica::protocol::{Denial, ReplicaError};
 use crate::folders::replica::status::ReplicaTrouble;
 use crate::folders::sharing::directory_name;
 use crate::folders::status::{HoldReason, Stop};
+use crate::health::Kind;
 use crate::text::program::{KITH, PROGRAM};
 use crate::text::{ITEMS_NAMED, first_few, in_shell, quantity};
 
@@ -258,6 +259,14 @@ fn advice(problem: &FolderProblem) -> Option<&'static str> {
         FolderProblem::DiskFull(..) => "free some space on its disk; syncing resumes by itself",
         FolderProblem::Unreadable(..) => {
             "check the permissions and the disk, or ignore such paths in .kithignore"
+        }
+        FolderProblem::Stopped(Stop::Disk(_)) => Kind::FolderStopped.remedy(),
+        FolderProblem::Replica(_, ReplicaTrouble::Failing(ReplicaError::Denied(denial))) => {
+            match denial {
+                Denial::Full => Kind::ReplicaFull.remedy(),
+                Denial::Disk(_) => Kind::ReplicaStorage.remedy(),
+                _ => return None,
+            }
         }
         FolderProblem::Stalled => "check its disk or network mount; syncing resumes by itself",
         FolderProblem::Uncopyable(_) => {

@@ -185,8 +185,8 @@ pub(in crate::api) fn serve_at(
     Ok(RunningApi { addr, stop, server, context })
 }
 
-/// The thread that serves the API. It ends when this value is dropped.
-struct ApiThread(Arbiter);
+/// A thread of the API. It ends when this value is dropped.
+pub(in crate::api) struct ApiThread(pub Arbiter);
 
 impl Drop for ApiThread {
     fn drop(&mut self) {

@@ -4,7 +4,6 @@ use super::sheet::{MetricSheet, plain, seconds};
 use super::{ApiContext, Scrape};
 use crate::actors::lost;
 use crate::alarms::Topic;
-use crate::api::folders::Folder;
 use crate::text::escape;
 
 pub(super) fn add_to(sheet: &mut MetricSheet, context: &ApiContext, seen: &Scrape) {
@@ -34,11 +33,6 @@ pub(super) fn add_to(sheet: &mut MetricSheet, context: &ApiContext, seen: &Scrap
     if let Some(status) = &seen.status {
         let about = "Whether a peer is connected, or none is configured";
         sheet.flag(plain("joined", about), status.joined);
-        let about = "Problems that need attention; see kith status";
-        let of_folders = seen.folders.iter().flatten().flat_map(Folder::problems).count();
-        let lost_folders = usize::from(facts.alarms.text(Topic::FoldersLost).is_some());
-        let problems = status.problems.len() + of_folders + lost_folders;
-        sheet.gauge(plain("problems", about), problems as f64);
         let about = "Local health score: 0 is healthy, 8 is overloaded and extends all timeouts";
         sheet.gauge(plain("slowness_level", about), f64::from(status.health));
     }

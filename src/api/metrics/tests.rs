@@ -63,6 +63,10 @@ fn families(text: &str) -> BTreeMap<String, Family> {
 fn seen() -> Scrape {
     Scrape {
         status: Some(RegistryStatus { links: 1, joined: true, ..RegistryStatus::default() }),
+        health: Some(NetworkHealth {
+            devices: Vec::new(),
+            problems: vec![crate::api::testing::problem()],
+        }),
         peers: Some(rows()),
         figures: Some(samples::figures()),
         settings: Some(setting_rows(&load(&Sources::default()).unwrap())),

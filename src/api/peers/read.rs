@@ -14,16 +14,13 @@ use crate::api::common::answers::{Answer, answer, ask};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::{Code, Failure};
 use crate::api::common::resolve_node;
-use crate::api::folders::{self, Folder};
+use crate::api::health::{Assessment, HealthVerdict, assess};
 use crate::api::operation::operations;
 use crate::api::requests::{Config, Ready};
 use crate::api::shapes::{Graph, Health, HexId, Path, Peers, Router, Shaped, Status, Why};
 use crate::mesh::NodeId;
 use crate::mesh::low_power::PowerMode;
 use crate::text::program::KITH;
-
-/// How long the status waits for the folders, or for the member list.
-const PART_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
 operations! {
     /// Liveness check
@@ -90,42 +87,19 @@ async fn readyz(context: web::Data<ApiContext>) -> Answer<Ready> {
 }
 
 async fn status(context: web::Data<ApiContext>) -> Answer<Status> {
-    let folders = folders_now(&context).await;
-    answer(status_now(&context, folders.as_deref()).await?)
+    answer(status_of(&context, &assess(&context).await?))
 }
 
-/// The folders for the status; none if their actor does not answer quickly. A busy actor must not hide the rest.
-pub(in crate::api) async fn folders_now(context: &ApiContext) -> Option<Vec<Folder>> {
-    tokio::time::timeout(PART_TIMEOUT, folders::current(context)).await.ok()?.ok()
-}
-
-/// Whether the alarm of the member list says that this device was removed.
-async fn is_removed(context: &ApiContext) -> bool {
-    if context.facts.alarms.text(Topic::Members).is_none() {
-        return false;
-    }
-    let report = tokio::time::timeout(PART_TIMEOUT, crate::api::members::report(context)).await;
-    matches!(report, Ok(Ok(report)) if report.access.is_removed(&context.facts.id))
-}
-
-/// The current status, with the problems of these folders.
-pub(in crate::api) async fn status_now(
-    context: &ApiContext,
-    folders: Option<&[Folder]>,
-) -> Result<Status, Failure> {
-    let registry = ask("registry", &context.services.status, StatusWanted).await?;
+/// The status at the moment of an assessment.
+pub(in crate::api) fn status_of(context: &ApiContext, assessment: &Assessment) -> Status {
+    let registry = &assessment.registry;
     let facts = &context.facts;
     let listed_name = context.view().node(&facts.id).map(|node| node.card.label.to_string());
-    let mut problems = facts.alarms.all();
-    // A removal explains the refused connections and the unshared folders, and their remedies cannot work.
-    if !is_removed(context).await {
-        problems.extend(registry.problems);
-        match folders {
-            Some(folders) => problems.extend(folders.iter().flat_map(Folder::problem_summaries)),
-            None => problems.push("the status of synced folders is unavailable; try again".into()),
-        }
-    }
-    Ok(Status {
+    let problem_list = assessment.problems();
+    let counted = problem_list.iter().filter(|problem| problem.counts());
+    let problems = Vec::from_iter(counted.map(|problem| problem.line.clone()));
+    let devices = assessment.devices().into_iter();
+    Status {
         id: HexId(facts.id),
         label: listed_name.unwrap_or_else(|| facts.label.clone()),
         version: env!("CARGO_PKG_VERSION").into(),
@@ -138,12 +112,14 @@ pub(in crate::api) async fn status_now(
         joined: registry.joined,
         health: if problems.is_empty() { Health::Ok } else { Health::Degraded },
         problems,
+        problem_list,
+        unknown_devices: devices.filter(|device| device.health == HealthVerdict::Unknown).count(),
         clock: facts.alarms.text(Topic::Clock),
-        counters: registry.counters.into_iter().map(|(name, n)| (name.into(), n)).collect(),
+        counters: registry.counters.iter().copied().map(|(name, n)| (name.into(), n)).collect(),
         router: registry.router.as_ref().map(Router::from),
         nat: registry.nat.into(),
         low_power: context.view().power_mode(&facts.id) == PowerMode::Low,
-    })
+    }
 }
 
 #[derive(Deserialize, IntoParams)]

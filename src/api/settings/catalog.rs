@@ -8,6 +8,7 @@ const TRANSFERS: &str = "Transfers";
 const MESSAGES: &str = "Messages";
 const PORT_FORWARDING: &str = "Port forwarding";
 const RELAYING: &str = "Relaying";
+const HEALTH: &str = "Health";
 const LOGGING: &str = "Logging";
 const ADVANCED: &str = "Advanced";
 
@@ -51,7 +52,7 @@ pub(in crate::api) fn entry(key: &'static str) -> Entry {
 #[rustfmt::skip]
 const ENTRIES: &[Entry] = &[
     basic("label", NETWORK, "Device name", None,
-        "The name that other devices show for this one, unless there is a member list: then rename it in Members."),
+        "The name that other devices show for this one, unless there is a member list: then rename it in Devices."),
     advanced("tags", NETWORK, "Tags", None,
         "Pairs such as role=web, by which searches, hooks and queries select this device."),
     basic("network.name", NETWORK, "Network name", None,
@@ -164,6 +165,10 @@ const ENTRIES: &[Entry] = &[
         "The loopback address and port of the web UI and the API."),
     advanced("control.hermes_port", ADVANCED, "Hermes text socket port", None,
         "A loopback port on which local programs send and read messages without a token."),
+    basic("health.unsafe_after", HEALTH, "Time without a second copy", Some(Seconds),
+        "After this long without a second copy or a confirmed backup, a folder has a problem."),
+    basic("health.notify", HEALTH, "Desktop notifications", None,
+        "Shows each new problem of any device on this desktop."),
     basic("log.format", LOGGING, "Log format", None,
         "Whether the log is plain text or JSON lines."),
     basic("log.levels", LOGGING, "Log level", None,

@@ -149,10 +149,16 @@ pub struct Status {
     pub handshakes: usize,
     /// True if a link is up, or if no address to join is configured.
     pub joined: bool,
-    /// Degraded if there is a problem.
+    /// Degraded if any device has a problem.
     pub health: Health,
-    /// Problems that need attention.
+    /// The `line` of each problem that needs attention, on any device.
     pub problems: Vec<String>,
+    /// All problems, muted ones and notes included, the gravest first.
+    #[serde(default)]
+    pub problem_list: Vec<crate::api::health::Problem>,
+    /// Number of other devices whose health is unknown.
+    #[serde(default)]
+    pub unknown_devices: usize,
     /// How the clock of this machine differs from the clocks of other nodes; none if the clock is right. `problems` has
     /// the same text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -169,6 +175,13 @@ pub struct Status {
     /// Whether this node is in low-power mode; absent if it is not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub low_power: bool,
+}
+
+impl Status {
+    /// The problems of a daemon of version 0.4 or older, which has only their text.
+    pub fn untyped_problems(&self) -> &[String] {
+        if self.problem_list.is_empty() { &self.problems } else { &[] }
+    }
 }
 
 /// Response to `GET graph`, and the content of `peers.json`.

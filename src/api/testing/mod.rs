@@ -13,12 +13,15 @@ use super::samples::{self, id, view};
 use super::{DaemonInfo, Services, Token};
 use crate::actors::messages::*;
 use crate::alarms::Alarms;
+use crate::api::health::{HealthState, Problem};
 use crate::api::members::join_info::JoinInfo;
 use crate::folders::replica::status::{ReplicaCommand, VerifyReport};
 use crate::folders::restore::{RestoreOptions, RestoreReport, Versions};
 use crate::folders::sharing::SharePlan;
 use crate::folders::status::{Action, LogEntry};
 use crate::hooks::Dispatcher;
+use crate::mesh::peers::PeerProblem;
+use crate::mesh::topology::Topology;
 use crate::mesh::view::View;
 
 pub use courier::{Mail, bob_says};
@@ -108,6 +111,7 @@ macro_rules! answers {
     };
 }
 
+answers!(Tell<Topology>, |_fake, _m| "health".into(), ());
 answers!(PeersWanted, |_fake, _m| "peers".into(), rows());
 answers!(
     StatusWanted,
@@ -116,7 +120,9 @@ answers!(
         links: 1,
         handshakes: 0,
         joined: !fake.lonely,
-        problems: Vec::from_iter(fake.lonely.then(|| "not connected to any peer".into())),
+        problems: Vec::from_iter(
+            fake.lonely.then(|| (PeerProblem::Seed, "not connected to any peer".into()))
+        ),
         health: 0,
         counters: vec![("frames_dropped", 3)],
         nat: crate::mesh::peers::Nat::KeepsPorts,
@@ -380,6 +386,7 @@ pub fn services(fake: &Fake) -> Services {
         probe: addr.clone().recipient(),
         trace: addr.clone().recipient(),
         shout: addr.clone().recipient(),
+        topology: addr.clone().recipient(),
         query: addr.clone().recipient(),
         share: addr.clone().recipient(),
         get_file: addr.clone().recipient(),
@@ -445,6 +452,12 @@ pub fn facts() -> DaemonInfo {
         token: Token::new(TOKEN),
         tally: Arc::default(),
         alarms: Alarms::default(),
+        health: Arc::new(HealthState::open(
+            Default::default(),
+            "hush".to_owned().into(),
+            crate::settings::Settings::default().health,
+            None,
+        )),
         restart: Arc::new(Restartable),
         entrance: JoinInfo {
             network: "home".into(),
@@ -453,6 +466,19 @@ pub fn facts() -> DaemonInfo {
             hosts: Vec::new(),
         },
     }
+}
+
+/// A problem of this device that names a file.
+pub fn problem() -> Problem {
+    let json = serde_json::json!({
+        "id": "0a1b2c3d", "kind": "unreadable", "severity": "warning", "area": "folders",
+        "device": {"id": id(1).to_string(), "label": "alice"},
+        "folder": {"name": "notes", "path": "/srv/notes"}, "since_ms": 0,
+        "text": "otter.txt cannot be read", "summary": "files cannot be read",
+        "remedy": "let kith read it", "fixes": [], "muted": false,
+        "line": "folder notes: otter.txt cannot be read; let kith read it",
+    });
+    serde_json::from_value(json).unwrap()
 }
 
 #[derive(Debug)]

@@ -196,6 +196,7 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/invitation", json!({"uses": 2})),
         ("/api/v1/invitations/revoke", json!({"id": "0a1b2c3d"})),
         ("/api/v1/unban", who),
+        ("/api/v1/problems/mute", json!({"problem": "open-offer", "muted": true, "for_s": 60})),
         ("/api/v1/forward", json!({"local": 2222, "to": "bob", "port": 22})),
         ("/api/v1/forward/stop", json!({"local": 2222})),
         ("/api/v1/offer", json!({"service": "22", "to": ["bob"]})),

@@ -12,6 +12,9 @@ async fn status_says_how_we_are() {
     assert_eq!(status, 200);
     body["version"] = "x".into();
     body["uptime_s"] = 0.into();
+    let notes = body["problem_list"].as_array().unwrap().iter();
+    let kinds = Vec::from_iter(notes.map(|note| note["kind"].as_str().unwrap())).join(" ");
+    body["problem_list"] = kinds.into();
     insta::assert_snapshot!(serde_json::to_string_pretty(&body).unwrap(), @r#"
     {
       "schema": 1,
@@ -29,6 +32,8 @@ async fn status_says_how_we_are() {
       "joined": true,
       "health": "ok",
       "problems": [],
+      "problem_list": "open-offer message-waiting",
+      "unknown_devices": 6,
       "counters": {
         "frames_dropped": 3
       },

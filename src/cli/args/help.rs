@@ -1,8 +1,16 @@
 //! Explanations and examples that follow the options in a command's help.
 
 pub const STATUS: &str = "\
-Example:
-  kith status --watch";
+Examples:
+  kith status --watch
+  kith status nas
+  kith status --check";
+
+pub const MUTE: &str = "\
+Examples:
+  kith mute 3f2a91bc
+  kith mute folder-missing --for 7d
+  kith unmute 3f2a91bc";
 
 pub const PEERS: &str = "\
 In a large network, it is normal that an online device has no connection to this one.

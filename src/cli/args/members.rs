@@ -204,10 +204,10 @@ pub struct InviteArgs {
     /// Print JSON
     #[arg(long)]
     pub json: bool,
-    /// Print a QR code on stderr, even if it is not a terminal
+    /// Also print a QR code, on stderr
     #[arg(long, conflicts_with_all = ["json", "no_qr"])]
     pub qr: bool,
-    /// Do not print a QR code
+    /// Do not print a QR code, which is the default
     #[arg(long)]
     pub no_qr: bool,
 }

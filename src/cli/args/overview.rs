@@ -22,7 +22,7 @@ const ALL: [Group; 10] = [
     ("Clusters", "tag query"),
     ("Connections and trust", "connect disconnect pin unpin ban unban"),
     ("Settings and scripts", "config check reload init events hooks completions"),
-    ("Diagnosis", "doctor logs ping path why version man"),
+    ("Diagnosis", "doctor mute unmute logs ping path why version man"),
 ];
 
 const FOLDER: [Group; 6] = [

@@ -91,7 +91,7 @@ fn verbs_that_show_find_their_answer() {
     let once = ShowLive { json: true, watch: false };
     let who = || "carol".to_owned();
     for verb in [
-        Verb::Status { show },
+        Verb::Status(crate::cli::args::StatusArgs { who: None, check: false, show }),
         Verb::Peers { show, only: Default::default() },
         Verb::Graph { only: Default::default(), format: None, show },
         Verb::Graph {

@@ -13,11 +13,12 @@ use serde_json::{Map, Value, json};
 use super::super::args::Flags;
 use super::super::client::{Client, Event, parse};
 use super::super::error::{CliError, Exit};
-use super::facts::Facts;
+use super::facts::{DaemonAnswer, Facts};
 use super::gather::rows_of;
+use crate::api::health::Problem;
 use crate::api::op;
 use crate::api::operation::Request;
-use crate::api::shapes::SCHEMA;
+use crate::api::shapes::{SCHEMA, Shaped};
 use crate::os::inspect::{content, kernel_version, system_name};
 use crate::os::places::HOME_VARIABLE;
 use crate::settings::load;
@@ -65,17 +66,15 @@ fn ask<T>(client: Option<&Client>, request: &Request<T>, silent: &mut Vec<String
 }
 
 /// The content of the file.
-pub fn contents(
-    flags: &Flags,
-    facts: &Facts,
-    report: &Value,
-    client: Option<&Client>,
-    with_names: bool,
-) -> Value {
+pub fn contents(flags: &Flags, facts: &Facts, client: Option<&Client>, with_names: bool) -> Value {
+    let facts = &if with_names { facts.clone() } else { without_names(facts.clone()) };
     let mut silent = Vec::new();
     let transfers = ask(client, &op::transfers(), &mut silent);
     let pieces = ask(client, &op::pieces(), &mut silent);
-    let status = ask(client, &op::status(), &mut silent);
+    let status = match &facts.daemon {
+        DaemonAnswer::Answers(answers) => json!(Shaped::new(&answers.status)),
+        DaemonAnswer::Silent { .. } => Value::Null,
+    };
     let peers = ask(client, &op::peers(), &mut silent);
     let graph = ask(client, &op::graph(), &mut silent);
     let config = match client {
@@ -89,7 +88,7 @@ pub fn contents(
         "about": about(with_names),
         "made_ms": facts.now_ms,
         "program": facts.program,
-        "doctor": report["checks"],
+        "doctor": super::checks::all(facts),
         "status": status,
         "peers": peers["peers"],
         "graph": graph,
@@ -110,6 +109,19 @@ pub fn contents(
     sought.sort_by_key(|text| std::cmp::Reverse(text.len()));
     scrub(&mut contents, &sought);
     contents
+}
+
+/// The facts without any name of a folder, or from one.
+fn without_names(mut facts: Facts) -> Facts {
+    if let DaemonAnswer::Answers(answers) = &mut facts.daemon {
+        answers.folders.iter_mut().for_each(|folder| folder.name = REMOVED.into());
+        let status = &mut answers.status;
+        status.problem_list = status.problem_list.iter().map(Problem::anonymous).collect();
+        let counted = status.problem_list.iter().filter(|problem| problem.counts());
+        let untyped = status.untyped_problems().iter().map(|_| REMOVED.to_owned());
+        status.problems = counted.map(|problem| problem.line.clone()).chain(untyped).collect();
+    }
+    facts
 }
 
 /// Describes the content to readers of the file.
@@ -218,15 +230,38 @@ fn system(facts: &Facts) -> Value {
     })
 }
 
-/// The modules whose log lines contain file names. In older versions, one of them is called `shelf`.
-const OF_FILES: [&str; 3] =
-    ["kith::actors::exchange", "kith::actors::shelf", "kith::store::pieces"];
+/// The modules whose log lines name no files. A module that is not listed is left out.
+const WITHOUT_FILES: [&str; 20] = [
+    "actors::connection",
+    "actors::core_actor",
+    "actors::discovery",
+    "actors::disk",
+    "actors::forwarder",
+    "actors::heartbeat",
+    "actors::listener",
+    "actors::members",
+    "actors::notices",
+    "actors::peer_registry",
+    "actors::port_mapper",
+    "actors::send",
+    "actors::signals",
+    "actors::supervisor",
+    "actors::topology",
+    "api::control",
+    "daemon",
+    "hooks",
+    "net",
+    "store::book_db",
+];
 
 /// The last lines of the daemon's log, which every event stream sends at its start. Leaves out the texts of pings and
 /// shouts. Lines about files are included only if `with_names` is set.
 fn log(client: &Client, with_names: bool) -> Value {
     let said = |text: &str| text.starts_with("shout from ") || text.starts_with("ping from ");
-    let of_files = |target: &str| OF_FILES.iter().any(|module| target.starts_with(module));
+    let of_files = |target: &str| {
+        let module = target.strip_prefix("kith::").unwrap_or_default();
+        target != "kith" && !WITHOUT_FILES.iter().any(|known| module.starts_with(known))
+    };
     let line = |event: Event| {
         let data: Value = serde_json::from_str(&event.data).ok().filter(|_| event.name == "log")?;
         let text = data["text"].as_str().filter(|text| !said(text))?;
@@ -307,6 +342,8 @@ mod tests {
             event("letter", json!({"id": "x", "text": "hi"})),
             line("link up"),
             line("a.txt is verified and complete").replace("kith", "kith::actors::exchange::disk"),
+            line("b.txt is held").replace("kith", "kith::actors::folders::events"),
+            line("cannot watch c").replace("kith", "kith_os::watch"),
             line("shout from bob (9dae25dc): \"secret plans\""),
             line("ping from bob (9dae25dc): \"hello\""),
             event("whole", json!({"schema": 1})),

@@ -91,8 +91,7 @@ pub fn doctor(flags: &Flags, args: &DoctorArgs, style: TerminalStyle) -> Result<
     let checks = checks::all(&facts);
     show(&checks)?;
     if let Some(file) = &args.bundle {
-        let contents =
-            bundle::contents(flags, &facts, &report(&checks), client.as_ref(), args.with_names);
+        let contents = bundle::contents(flags, &facts, client.as_ref(), args.with_names);
         bundle::write(file, &contents)?;
         let said = bundle::description(file, args.with_names);
         if !args.json {

@@ -648,13 +648,32 @@ fn a_folder_problem_is_reported_once_and_the_watch_limit_comes_with_advice() {
         shown.row.history.fills_disk = true;
         shown.row.polling = Some(crate::folders::status::Polling::WatchLimit);
     });
-    answers(&mut facts).status.problems.extend(folder.problem_summaries());
+    let mut problem = crate::api::testing::problem();
+    problem.fixes.clone_from(&folder.notices[0].fixes);
+    answers(&mut facts).status.problems.push(problem.line.clone());
+    answers(&mut facts).status.problem_list.push(problem);
     answers(&mut facts).folders.push(folder);
     let mut warnings = checks::all(&facts);
     warnings.retain(|check| check.result != Outcome::Ok);
     assert_eq!(warnings.len(), 2, "{warnings:?}");
     assert!(warnings[0].remedy.ends_with("kith folder purge /srv/notes"), "{warnings:?}");
     assert!(warnings[1].remedy.contains("fs.inotify.max_user_watches"), "{warnings:?}");
+}
+
+#[test]
+fn the_bundle_names_no_file_under_any_kind_of_problem_nor_from_an_older_daemon() {
+    for kind in crate::health::Kind::ALL.iter().map(Some).chain([None]) {
+        let mut facts = well();
+        let mut problem = crate::api::testing::problem();
+        answers(&mut facts).status.problems.push(problem.line.clone());
+        if let Some(kind) = kind {
+            (problem.kind, problem.area) = (kind.name().into(), kind.area().into());
+            answers(&mut facts).status.problem_list.push(problem);
+        }
+        let bundle = |names| bundle::contents(&Flags::default(), &facts, None, names).to_string();
+        assert!(bundle(true).contains("otter") && !bundle(false).contains("otter"), "{kind:?}");
+        assert!(kind.is_none_or(|kind| bundle(false).contains(kind.name())), "{kind:?}");
+    }
 }
 
 #[test]

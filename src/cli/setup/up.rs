@@ -98,6 +98,10 @@ pub fn start(node: OwnNode, invitation: Option<&Line>, args: &UpArgs) -> Result<
     for problem in members.problems.iter().filter(|_| !is_successor) {
         print_note(&format!("warning: {problem}"));
     }
+    let own = status.problem_list.iter().filter(|one| one.counts() && one.device.id == status.id);
+    for problem in own.filter(|one| one.kind == crate::health::Kind::PortChanged.name()) {
+        print_note(&format!("warning: {}", problem.line));
+    }
     if members.is_removed() && invitation.is_none() {
         return Ok(());
     }

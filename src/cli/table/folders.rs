@@ -38,7 +38,10 @@ const MEMBERS: [Column; 6] = [
 /// `node folders`
 pub fn folders(all: &Folders, style: TerminalStyle) -> String {
     let tables = [
-        (!all.folders.is_empty()).then(|| overview(&by_name(&all.folders), FILES_SHOWN, style)),
+        (!all.folders.is_empty()).then(|| {
+            overview(&by_name(&all.folders), FILES_SHOWN, style)
+                + &at_risk(&all.folders, crate::store::unix_ms())
+        }),
         (!all.replicas.is_empty()).then(|| hosted_replicas(&all.replicas, style)),
         (!all.offers.is_empty()).then(|| offers(&all.offers, style)),
         (!all.inherited.is_empty()).then(|| inherited(&all.inherited)),
@@ -47,6 +50,19 @@ pub fn folders(all: &Folders, style: TerminalStyle) -> String {
         none if none.is_empty() => format!("no folders; {KITH} folder add DIR creates one\n"),
         tables => tables.join("\n"),
     }
+}
+
+/// A line for each folder with changes that have been only here for a while.
+fn at_risk(folders: &[Folder], now_ms: u64) -> String {
+    const SHOWN_AFTER_MS: u64 = 60_000;
+    let lines = by_name(folders).into_iter().filter_map(|folder| {
+        let safety = folder.safety.as_ref()?;
+        let is_old = now_ms.saturating_sub(safety.only_here_since_ms?) >= SHOWN_AFTER_MS;
+        is_old.then(|| {
+            format!("{}: only here: {}\n", escape(&folder.name), only_here(safety, now_ms))
+        })
+    });
+    lines.collect()
 }
 
 /// The folders in the order in which they are listed.
@@ -458,6 +474,9 @@ mod tests {
         assert_eq!(lines[2].1, "confirmed 10 min ago");
         safety.only_here = 1;
         assert_eq!(only_here(&safety, 600_001), "1 change, for 10 min, among a\\n, b");
+        let all = [Folder { name: "notes".into(), safety: Some(safety), ..Folder::default() }];
+        assert!(at_risk(&all, 600_001).starts_with("notes: only here: 1 change"));
+        assert_eq!(at_risk(&all, 1_000), "");
     }
 
     #[test]

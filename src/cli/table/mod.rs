@@ -10,6 +10,7 @@ mod files;
 mod folder_sharing;
 mod folders;
 mod forwards;
+mod health;
 mod history;
 mod layout;
 mod letters;
@@ -29,6 +30,7 @@ pub use files::{
 pub use folder_sharing::folder_members;
 pub use folders::{by_name, folder, folder_details, folder_options, folders, reverted};
 pub use forwards::{forwards, offers};
+pub use health::{device_health, muted};
 pub use history::{folder_log, local_time, restored, versions};
 pub use layout::{Cell, Color, Column, Table, fit, fold, painted};
 pub use letters::{
@@ -45,7 +47,7 @@ use crate::api::shapes::{
 };
 use crate::mesh::record::Direction;
 use crate::text::program::KITH;
-use crate::text::{escape, escape_to};
+use crate::text::{escape, escape_to, quantity};
 
 /// Maximum width of a sentence in a cell, in columns.
 const SENTENCE_COLUMNS_MAX: usize = 1000;
@@ -97,11 +99,20 @@ const LINKS: [Column; 4] = [
 ];
 
 /// `kith status`
-pub fn status(status: &Status, summary: &[(&str, String)], style: TerminalStyle) -> String {
+pub fn status(
+    status: &Status,
+    summary: &[(&str, String)],
+    now_ms: u64,
+    style: TerminalStyle,
+) -> String {
     let mut table = Table::pairs(style);
     let mut row = |key: &str, value: String| table.pair(key, value);
     for (key, value) in summary {
         row(key, value.clone());
+    }
+    if status.unknown_devices > 0 {
+        let devices = quantity(status.unknown_devices as u64, "device");
+        row("health", format!("unknown for {devices} ({KITH} status NAME)"));
     }
     row("version", escape(&status.version));
     row("uptime", age(status.uptime_s * 1000));
@@ -121,7 +132,7 @@ pub fn status(status: &Status, summary: &[(&str, String)], style: TerminalStyle)
     for (name, count) in counters.filter(|(name, n)| **n > 0 && !is_usual(name)) {
         row(&escape(name), count.to_string());
     }
-    format!("{}{}", health(status, style), table.lines())
+    format!("{}{}", headline(status, now_ms, style), table.lines())
 }
 
 /// Whether the router forwards a port to this node; if not, why.
@@ -137,7 +148,8 @@ fn router_port(router: &Router) -> String {
 /// `kith peers`
 pub fn peers(status: &Status, peers: &Peers, now_ms: u64, style: TerminalStyle) -> String {
     let reach = style.word(reach(status), nodes_and_links(status));
-    let head = format!("{}{reach}, up {}\n", health(status, style), age(status.uptime_s * 1000));
+    let head =
+        format!("{}{reach}, up {}\n", headline(status, now_ms, style), age(status.uptime_s * 1000));
     if peers.peers.is_empty() {
         let others = style.word("other devices", "peers");
         return format!("{head}\nno {others} yet; run {KITH} invite to add a device\n");
@@ -272,14 +284,15 @@ pub fn why(why: &Why, now_ms: u64, style: TerminalStyle) -> String {
     format!("{head}\n{}", table.lines())
 }
 
-/// This node and its health, with one line per problem.
-fn health(status: &Status, style: TerminalStyle) -> String {
+/// This node and the health of the network, with its problems.
+fn headline(status: &Status, now_ms: u64, style: TerminalStyle) -> String {
     let word = match status.health {
         Health::Ok => painted("ok", "32", style),
         Health::Degraded => painted("degraded", "31", style),
     };
     let mut text = format!("{} ({}) is {word}\n", label(&status.label), status.id.0.short());
-    for problem in &status.problems {
+    text += &health::problems(&status.problem_list, now_ms);
+    for problem in status.untyped_problems() {
         text += &format!("  ! {}\n", escape_to(problem, crate::text::COMMAND_COLUMNS_MAX));
     }
     text

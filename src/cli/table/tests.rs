@@ -33,7 +33,7 @@ fn them() -> Peers {
 fn status_says_what_the_router_does() {
     let line = |router: serde_json::Value| {
         let router = Some(serde_json::from_value(router).unwrap());
-        let shown = status(&Status { router, ..us() }, &[], TerminalStyle::default());
+        let shown = status(&Status { router, ..us() }, &[], NOW_MS, TerminalStyle::default());
         let line = shown.lines().find(|line| line.starts_with("router")).unwrap();
         line["router".len()..].trim().to_owned()
     };
@@ -46,7 +46,7 @@ fn status_says_what_the_router_does() {
 
 #[test]
 fn status_begins_with_ourselves() {
-    insta::assert_snapshot!(status(&us(), &[], TerminalStyle::default()), @r#"
+    insta::assert_snapshot!(status(&us(), &[], NOW_MS, TerminalStyle::default()), @r#"
     alice (11111111) is ok
     version         0.1.0
     uptime          5 min
@@ -61,7 +61,7 @@ fn status_begins_with_ourselves() {
     sick.state_dir = None;
     sick.listen.clear();
     sick.counters.clear();
-    insta::assert_snapshot!(status(&sick, &[], TerminalStyle::default()), @r#"
+    insta::assert_snapshot!(status(&sick, &[], NOW_MS, TerminalStyle::default()), @r#"
     alice (11111111) is degraded
       ! no link\nyet
     version    0.1.0
@@ -217,7 +217,7 @@ fn hostile_labels_never_reach_the_terminal() {
     };
     about.label = evil.into();
     for text in [
-        status(&us, &[], TerminalStyle::default()),
+        status(&us, &[], NOW_MS, TerminalStyle::default()),
         peers(&us, &they, NOW_MS, TerminalStyle::default()),
         graph(&graph_shape, NOW_MS, TerminalStyle::default()),
         path(&way, &graph_shape, TerminalStyle::default()),
@@ -312,5 +312,5 @@ fn people_see_who_is_online_and_how_with_reasons_below() {
     [::1]:8095: key changed behind label "x\u{1b}"
     bob: pinned
     "#);
-    assert!(!status(&us(), &[], style).contains("frames_dropped"));
+    assert!(!status(&us(), &[], NOW_MS, style).contains("frames_dropped"));
 }

@@ -75,6 +75,17 @@ pub struct FolderRow {
 }
 
 impl FolderRow {
+    /// Whether a member has confirmed a complete copy. Nobody has what cannot be read here.
+    pub fn is_complete_on(&self, member: &MemberStatus) -> bool {
+        self.unreadable.is_none()
+            && self.uncopyable.is_empty()
+            && !self.limit_reached
+            && member.backlog == Some(0)
+            && !member.partial
+            && member.differing == 0
+            && member.presence != Presence::Stopped
+    }
+
     /// The status of a folder whose index has not been read yet.
     pub fn unread(folder: FolderId, receive_only: bool) -> FolderRow {
         FolderRow {

@@ -301,6 +301,6 @@ fn a_ban_is_answered_once_it_is_saved_and_refused_if_it_was_not() {
         let broken = Daemon::of(boot, home);
         let refused = ban(&broken, 1).await.expect_err("it cannot be saved");
         assert!(refused.why.starts_with("it is banned only until the next start"), "{refused:?}");
-        assert!(alarms.all().iter().any(|text| text.contains("address book")), "{alarms:?}");
+        assert!(alarms.all().iter().any(|(_, text)| text.contains("address book")), "{alarms:?}");
     });
 }

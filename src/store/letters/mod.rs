@@ -34,6 +34,7 @@ use super::state_dir::check_room;
 use crate::mail::LetterId;
 use crate::mail::rows::{Change, ChangeOutcome, MailLimits};
 use crate::mesh::NodeId;
+use crate::store::activity;
 
 /// Name of the database file in the state directory.
 pub const LETTERS_FILE: &str = "letters.redb";
@@ -177,7 +178,7 @@ impl LetterStore {
         self.guarded(true, |database| {
             let mut write = database.begin_write()?;
             write.set_quick_repair(true);
-            Ok(write.commit()?)
+            Ok(activity::commit(write)?)
         })
     }
 
@@ -210,7 +211,7 @@ impl LetterStore {
             // Readers of the totals must not wait for the disk.
             drop(totals);
             if let Some(delta) = delta {
-                write.commit()?;
+                activity::commit(write)?;
                 self.0.unsettled.store(true, Ordering::Relaxed);
                 // Loans and totals change together, so that a letter on loan always counts as unread.
                 let mut loans = (!delta.read.is_empty()).then(|| self.loans());
@@ -359,7 +360,7 @@ fn make_tables(database: &Database) -> RedbResult<()> {
     }
     let write = database.begin_write()?;
     drop(Tables::of(&write)?);
-    Ok(write.commit()?)
+    Ok(activity::commit(write)?)
 }
 
 fn nowhere() -> &'static Path {

@@ -17,6 +17,7 @@ use crate::pieces::attributes::{Attributes, AttributesId};
 use crate::pieces::deliveries::{DeliveryKey, DeliveryRecord};
 use crate::pieces::names::{NAME_BYTES_MAX, UNFINISHED};
 use crate::pieces::{Audience, Bitmap, FileId};
+use crate::store::activity;
 use crate::store::database::{
     CheckLevel, DatabaseSpec, DbError, RowChange, Table, Unreadable, commit, decode, encode, load,
 };
@@ -305,7 +306,7 @@ impl Catalog {
                 return Ok(());
             }
             write.open_table(BITMAPS)?.insert(key.as_slice(), held.as_bytes())?;
-            Ok(write.commit()?)
+            Ok(activity::commit(write)?)
         })
     }
 

@@ -9,6 +9,7 @@ mod recovered;
 #[cfg(test)]
 mod tests;
 mod unfinished;
+mod watched;
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -23,6 +24,7 @@ use self::directory::disk_denial;
 pub use self::directory::{DirectoryError, ReplicaDirectory};
 pub use self::recovered::{RecoveredTree, RecoveryTally, is_below_any};
 pub use self::unfinished::Unfinished;
+use self::watched::Watched;
 use super::state_dir::{Durability, StateDir, StateError};
 use super::{checked, unix_ms};
 pub use crate::folders::replica::archive::{Archive, Moment};
@@ -37,6 +39,7 @@ pub use crate::folders::replica::recovery::{Recovery, RecoveryError};
 pub use crate::folders::ticket::FolderTicket;
 use crate::folders::{FOLDERS_MAX, FolderId};
 use crate::mesh::NodeId;
+use crate::os::Op;
 use crate::os::{path_bytes, path_from};
 
 /// The name of the list in the state directory.
@@ -354,7 +357,9 @@ impl ReplicaStore {
                 self.save(folder, None, |hosted| hosted.state = host.state).map_err(disk_denial)?;
             }
             if let Some(directory) = self.row(&folder).and_then(|row| row.hosted.directory()) {
-                ReplicaDirectory(directory).repair_marker(&folder).map_err(disk_denial)?;
+                Watched(ReplicaDirectory(directory))
+                    .call(Op::Write, |dir| dir.repair_marker(&folder))
+                    .map_err(disk_denial)?;
             }
             Ok(has_more)
         });
@@ -393,8 +398,8 @@ impl ReplicaStore {
         let open = running.take();
         let hosted = self.row(&folder).ok_or(Denial::NotAccepted)?.hosted;
         let absence = if hosted.declined { Denial::Declined } else { Denial::NotAccepted };
-        let directory = ReplicaDirectory(hosted.directory().ok_or(absence)?);
-        directory.check(&folder).map_err(disk_denial)?;
+        let directory = Watched(ReplicaDirectory(hosted.directory().ok_or(absence)?));
+        directory.call(Op::Read, |dir| dir.check(&folder)).map_err(disk_denial)?;
         let (host, counted) = running.insert(match open {
             Some(open) => open,
             None => {

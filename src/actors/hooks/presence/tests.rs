@@ -266,3 +266,19 @@ proptest! {
         prop_assert!(open.is_empty(), "{:?}", world.reports);
     }
 }
+
+#[test]
+fn a_member_that_stays_absent_after_a_start_is_down_once_another_is_reached() {
+    let mut world = World::new(0, &[2]);
+    world.set(&[1, 2, 3], Failed).at(500).set(&[1], Alive).at(530).set(&[2], Alive);
+    world.at(900).set(&[3], Alive).expect(&["560: 3 failed/2", "900: 3 up/2"]);
+}
+
+#[test]
+fn the_only_other_member_is_down_after_a_start_unless_this_device_has_no_network() {
+    for (address, reports) in [(Some(HOME), &["60: 1 failed/2"][..]), (None, &[])] {
+        let mut world = World::new(0, &[2]);
+        world.network(address).set(&[1], Failed).update();
+        world.expect(reports);
+    }
+}

@@ -4,9 +4,9 @@ use super::super::super::error::Exit;
 use super::super::Check;
 use super::super::facts::{DaemonAnswer, DaemonFacts, Facts, StateFacts};
 use super::{failed, few, ok, warning};
-use crate::api::folders::Folder;
 use crate::api::shapes::Peer;
 use crate::cli::table::ago;
+use crate::health::Kind;
 use crate::text::program::KITH;
 
 pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
@@ -21,7 +21,7 @@ pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
                 format!("{label} ({}) is running on {}{pid}", status.id.0.short(), answers.addr),
             ));
             version(&facts.program, &status.version, out);
-            health(answers, out);
+            super::problems::checks(status, out);
             peers(answers, facts.now_ms, out);
         }
     }
@@ -67,45 +67,23 @@ fn version(program: &str, daemon: &str, out: &mut Vec<Check>) {
     });
 }
 
-fn health(answers: &DaemonFacts, out: &mut Vec<Check>) {
-    let status = &answers.status;
-    // The check of the clock already reports the problem with the clock.
-    let problems = status.problems.iter().filter(|problem| Some(*problem) != status.clock.as_ref());
-    // So does the check of the folders.
-    let of_folders: Vec<String> =
-        answers.folders.iter().flat_map(Folder::problem_summaries).collect();
-    let problems = problems.filter(|problem| !of_folders.contains(problem));
-    let problems: &Vec<&String> = &problems.collect();
-    if problems.is_empty() && of_folders.is_empty() {
-        out.push(ok("health", "no problems"));
-    }
-    few(
-        problems,
-        |problem| warning("health", *problem, ""),
-        |more| {
-            warning(
-                "health",
-                format!("{more} more problems"),
-                format!("{KITH} status lists them all"),
-            )
-        },
-        out,
-    );
-}
-
 fn peers(answers: &DaemonFacts, now_ms: u64, out: &mut Vec<Check>) {
     if answers.is_removed {
         // The check of its health says how to join again.
         return out.push(warning("peers", "none, because this device is no longer a member", ""));
     }
     let status = &answers.status;
-    let said = |peer: &&Peer| {
-        let problem = peer.problem.as_ref();
-        // Does not repeat problems that the status already lists.
-        problem.is_some_and(|problem| !status.problems.iter().any(|said| said.contains(problem)))
+    let own = Vec::from_iter(status.problem_list.iter().filter(|one| one.device.id == status.id));
+    let lists = |kind: Kind| own.iter().any(|problem| problem.kind == kind.name());
+    // The list of problems has the addresses that fail, and the refusals.
+    let is_news = |peer: &&Peer| match &peer.problem {
+        Some(_) if peer.id.is_none() && lists(Kind::Seed) => false,
+        Some(_) if peer.refused && lists(Kind::Refused) => false,
+        Some(problem) => !status.problems.contains(problem),
+        None => false,
     };
     let offline: Vec<&Peer> = answers.members().filter(|peer| !peer.is_online()).collect();
-    let troubled = answers.peers.peers.iter().filter(said);
+    let troubled = answers.peers.peers.iter().filter(is_news);
     // Dials to a device that is off fail, so they are no problem of their own.
     let troubled: Vec<&Peer> = troubled.filter(|peer| !offline.contains(peer)).collect();
     // A node that was just linked may still be missing in the graph, so the larger of the two numbers counts.

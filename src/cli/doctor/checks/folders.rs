@@ -2,9 +2,8 @@
 
 use super::super::Check;
 use super::super::facts::{DaemonAnswer, Facts};
-use super::{few, ok, warning};
+use super::{ok, warning};
 use crate::api::folders::{PollingReason, quantity};
-use crate::text::program::KITH;
 
 pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
     let DaemonAnswer::Answers(answers) = &facts.daemon else { return };
@@ -13,31 +12,12 @@ pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
         return;
     }
     let folders = &answers.folders;
-    let mut found = Vec::new();
-    for folder in folders {
-        for notice in folder.problems() {
-            let what = format!("{}: {}", folder.name, notice.text);
-            // The commands contain paths, and a line of the report is too short for several.
-            let remedy = if notice.fixes.len() > 1 {
-                format!("{KITH} folders shows the fixes")
-            } else {
-                notice.remedy()
-            };
-            found.push(warning("folders", what, remedy));
-        }
-    }
-    if !folders.is_empty() && found.is_empty() {
+    let has_problem = answers.status.problem_list.iter().any(|one| one.folder.is_some())
+        || folders.iter().any(|folder| folder.problems().next().is_some());
+    if !folders.is_empty() && !has_problem {
         let count = quantity(folders.len() as u64, "synced folder");
         out.push(ok("folders", format!("{count}, no problems")));
     }
-    let more = |more| {
-        warning(
-            "folders",
-            format!("{more} more problems"),
-            format!("{KITH} folders lists them all"),
-        )
-    };
-    few(&found, Check::clone, more, out);
     let polled = folders.iter().filter(|folder| folder.polling == Some(PollingReason::WatchLimit));
     let polled: Vec<&str> = polled.map(|folder| folder.name.as_str()).collect();
     if !polled.is_empty() {

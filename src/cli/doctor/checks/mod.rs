@@ -8,6 +8,7 @@ mod folders;
 mod machine;
 mod network;
 mod precautions;
+mod problems;
 mod state;
 
 use super::facts::{DaemonAnswer, Facts};

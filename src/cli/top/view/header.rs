@@ -37,12 +37,19 @@ pub fn lines(
     } else if let Some(problem) = model.status.as_ref().and_then(|status| problems(status, columns))
     {
         lines.push(Line::styled(problem, theme.bad()));
+    } else if let Some(note) =
+        model.status.iter().flat_map(|all| &all.problem_list).find(|one| !one.muted)
+    {
+        lines.push(Line::raw(foreign(&format!("note: {}", note.line), columns)));
     }
     lines
 }
 
 fn ourselves(status: &Status, theme: Theme) -> Vec<Span<'static>> {
     let health = match status.health {
+        Health::Ok if status.unknown_devices > 0 => {
+            Span::raw(format!("ok ({} unknown)", status.unknown_devices))
+        }
         Health::Ok => Span::styled("ok", theme.good()),
         Health::Degraded => Span::styled("degraded", theme.bad()),
     };

@@ -9,7 +9,7 @@ use crate::folders::index::{FolderPath, Index};
 use crate::folders::safety::unconfirmed::Unconfirmed;
 use crate::folders::safety::{Backup, Safety, SafetyMemo};
 use crate::folders::state::FolderState;
-use crate::folders::status::{Action, FolderRow, HoldReason, PATHS_SHOWN, Presence};
+use crate::folders::status::{Action, FolderRow, HoldReason, PATHS_SHOWN};
 use crate::mesh::access::FolderRole;
 use crate::mesh::{NodeId, Time};
 
@@ -313,12 +313,7 @@ fn first_backup(id: NodeId, replica: &Replica, unix_ms: u64) -> Backup {
 }
 
 fn copies(row: &FolderRow, folder: &FolderView) -> u32 {
-    let others = row.members.iter().filter(|member| {
-        member.backlog == Some(0)
-            && !member.partial
-            && member.differing == 0
-            && member.presence != Presence::Stopped
-    });
+    let others = row.members.iter().filter(|member| row.is_complete_on(member));
     let is_complete = row.stopped.is_none()
         && row.wanted == 0
         && row.holds.is_empty()

@@ -9,6 +9,7 @@ use super::{HISTORY, SOURCES, Tables, key};
 use crate::folders::FolderId;
 use crate::folders::history::{Fate, Record};
 use crate::folders::index::is_within;
+use crate::store::activity;
 use crate::store::database::{DbError, decode, encode};
 
 /// Maximum number of sources of one content that are tried.
@@ -133,7 +134,7 @@ impl Tables {
         self.guarded(|database| {
             let transaction = database.begin_write()?;
             edit(&mut Records::new(&transaction)?)?;
-            Ok(transaction.commit()?)
+            Ok(activity::commit(transaction)?)
         })
     }
 }

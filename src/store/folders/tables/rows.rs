@@ -18,6 +18,7 @@ use crate::folders::event::RowUpdate;
 use crate::folders::history::{Fate, Record};
 use crate::folders::index::{FolderPath, Index, Row, is_within};
 use crate::folders::status::{Action, LogEntry};
+use crate::store::activity;
 use crate::store::database::{DbError, RowChange, commit, decode, encode};
 
 /// Number of saved rows that [`Tables::visit_page`] reads.
@@ -257,7 +258,7 @@ impl Tables {
                 }
             }
             drop((writer, rows, saved));
-            Ok(transaction.commit()?)
+            Ok(activity::commit(transaction)?)
         })
     }
 
@@ -310,7 +311,7 @@ fn write(database: &Database, unsaved: &Unsaved) -> Result<(), redb::Error> {
     for ((id, item), value) in &unsaved.items {
         transaction.open_table(ITEMS)?.insert(&key(id, &[*item as u8])[..], &value[..])?;
     }
-    Ok(transaction.commit()?)
+    Ok(activity::commit(transaction)?)
 }
 
 /// The tables that a change of a row touches.

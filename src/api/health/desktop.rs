@@ -1,0 +1,21 @@
+//! Shows new problems on the desktop.
+
+use std::io;
+
+use super::shapes::Problem;
+use crate::os::notifications::Desktop;
+use crate::text::{ITEMS_NAMED, escape, escape_to};
+
+/// Maximum width of a problem in a notification.
+const COLUMNS_MAX: usize = 200;
+
+/// Shows one notification for all these problems.
+pub(super) async fn show(problems: &[Problem]) -> io::Result<()> {
+    let title = match problems {
+        [one] => format!("kith: a problem on {}", escape(&one.device.label)),
+        _ => format!("kith: {} problems", problems.len()),
+    };
+    let lines = problems.iter().take(ITEMS_NAMED).map(|one| escape_to(&one.line, COLUMNS_MAX));
+    let text = Vec::from_iter(lines).join("\n");
+    tokio::task::spawn_blocking(move || Desktop::find()?.show(&title, &text)).await?
+}

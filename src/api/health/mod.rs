@@ -1,0 +1,17 @@
+//! The list of problems and the health of all devices: the driver of [`crate::health`].
+
+mod describe;
+mod desktop;
+mod disks;
+mod gather;
+pub(super) mod monitor;
+pub(super) mod routes;
+mod shapes;
+mod state;
+
+pub(super) use gather::{Assessment, assess};
+pub use shapes::{
+    AskMute, DeviceHealth, HealthVerdict, Muted, NetworkHealth, Problem, ProblemArea,
+    ProblemFolder, ProblemSeverity,
+};
+pub use state::HealthState;

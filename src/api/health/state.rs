@@ -1,0 +1,89 @@
+//! What the monitor and the routes share.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use std::{fmt, io};
+
+use tokio::sync::watch;
+
+use super::disks::DiskWatches;
+use super::gather::SentMessages;
+use crate::health::{Ledger, Saved};
+use crate::settings::{HealthSettings, Secret};
+use crate::store::health::HealthFile;
+use crate::store::state_dir::Durability;
+
+/// How long a save is waited for. It goes on afterwards.
+const SAVE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The state behind the list of problems. It outlives restarts of the actors.
+pub struct HealthState {
+    ledger: Mutex<Ledger>,
+    file: HealthFile,
+    /// What the file contains. It is locked while the file is written.
+    saved: Arc<tokio::sync::Mutex<Option<Saved>>>,
+    pub(super) secret: Secret,
+    /// The port that the daemon usually listens on, if it does not now.
+    pub(super) usual_port: Option<u16>,
+    pub(super) messages: Mutex<SentMessages>,
+    pub(super) disks: Mutex<DiskWatches>,
+    pub(super) free_bytes: Mutex<Option<u64>>,
+    /// The settings in force.
+    pub settings: watch::Sender<HealthSettings>,
+}
+
+impl fmt::Debug for HealthState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("HealthState").finish_non_exhaustive()
+    }
+}
+
+impl HealthState {
+    /// Reads the file. `picked_port` is the mesh's port, unless the user has set it.
+    pub fn open(
+        file: HealthFile,
+        secret: Secret,
+        settings: HealthSettings,
+        picked_port: Option<u16>,
+    ) -> HealthState {
+        let saved: Option<Saved> = file.load();
+        let mut ledger = Ledger::new(saved.clone().unwrap_or_default());
+        HealthState {
+            usual_port: ledger.listens_on(picked_port),
+            ledger: Mutex::new(ledger),
+            file,
+            saved: Arc::new(saved.into()),
+            secret,
+            messages: Mutex::default(),
+            disks: Mutex::default(),
+            free_bytes: Mutex::default(),
+            settings: watch::Sender::new(settings),
+        }
+    }
+
+    pub(in crate::api) fn ledger(&self) -> MutexGuard<'_, Ledger> {
+        locked(&self.ledger)
+    }
+
+    /// Saves the ledger if it has changed.
+    pub(super) async fn save(&self) -> io::Result<()> {
+        let save = async {
+            let mut on_disk = self.saved.clone().lock_owned().await;
+            let new = self.ledger().saved();
+            if on_disk.as_ref() == Some(&new) || self.file.0.is_none() {
+                return Ok(());
+            }
+            let is_empty = new == Saved::default();
+            let durability = if is_empty { Durability::Cached } else { Durability::Synced };
+            let file = self.file.clone();
+            let write = move || file.save(&new, durability).map(|()| *on_disk = Some(new));
+            tokio::task::spawn_blocking(write).await?
+        };
+        tokio::time::timeout(SAVE_TIMEOUT, save).await?
+    }
+}
+
+pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    // The next observation repairs whatever a panic has left.
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

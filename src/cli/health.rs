@@ -1,0 +1,84 @@
+//! `status`, `mute` and `unmute`.
+
+use serde::de::DeserializeOwned;
+
+use super::args::StatusArgs;
+use super::client::Client;
+use super::error::{CliError, Exit};
+use super::queries::{live, once};
+use super::terminal_style::TerminalStyle;
+use super::{summary, table};
+use crate::api::health::{AskMute, HealthVerdict, NetworkHealth, Problem};
+use crate::api::op;
+use crate::api::operation::Request;
+use crate::api::shapes::{Health, Status};
+use crate::store::unix_ms;
+use crate::text::program::KITH;
+
+/// `kith status`
+pub fn status(client: &Client, args: &StatusArgs, style: TerminalStyle) -> Result<(), CliError> {
+    let Some(who) = &args.who else {
+        let draw = |status: Status, now_ms, style| {
+            table::status(&status, &summary::rows(client, &status.version), now_ms, style)
+        };
+        return show(client, &op::status(), args, style, draw, |all| all.health == Health::Ok);
+    };
+    let draw = |health, now_ms, style| table::device_health(&health, now_ms, style);
+    show(client, &op::device_health(who), args, style, draw, is_well)
+        .map_err(|error| or_older(client, error))
+}
+
+/// Replaces an error if its cause is a daemon that knows no health reports.
+fn or_older(client: &Client, error: CliError) -> CliError {
+    match client.call(&op::status()) {
+        Ok(Status { version, .. })
+            if version != env!("CARGO_PKG_VERSION") && client.reply(&op::health()).is_err() =>
+        {
+            let why = format!("it is version {version}");
+            CliError::new(
+                Exit::Failed,
+                "the daemon is too old for this",
+                why,
+                &format!("{KITH} restart"),
+            )
+        }
+        _ => error,
+    }
+}
+
+fn is_well(health: &NetworkHealth) -> bool {
+    let mut devices = health.devices.iter();
+    devices.all(|one| one.online && one.has_report && one.health != HealthVerdict::Unknown)
+        && !health.problems.iter().any(Problem::counts)
+}
+
+fn show<T: DeserializeOwned>(
+    client: &Client,
+    request: &Request<T>,
+    args: &StatusArgs,
+    style: TerminalStyle,
+    draw: impl Fn(T, u64, TerminalStyle) -> String,
+    passes: fn(&T) -> bool,
+) -> Result<(), CliError> {
+    if !args.check {
+        return live(client, request, args.show, style, |body, now, style| {
+            Ok(draw(body, now, style))
+        });
+    }
+    let reply = client.reply(request)?;
+    let has_passed = passes(&reply.body()?);
+    once(Ok(reply), args.show.json, |body| Ok(draw(body, unix_ms(), style)))?;
+    if has_passed { Ok(()) } else { Err(CliError::silent(Exit::Failed)) }
+}
+
+/// `kith mute` and `kith unmute`
+pub fn mute(
+    client: &Client,
+    problem: &str,
+    muted: bool,
+    for_s: Option<u32>,
+) -> Result<String, CliError> {
+    let done = client.call(&op::mute(&AskMute { problem: problem.into(), muted, for_s }));
+    let done = done.map_err(|error| or_older(client, error))?;
+    Ok(table::muted(&done.problems, unix_ms()))
+}

@@ -1,0 +1,181 @@
+//! Findings about this device's folders.
+
+use super::observation::{Facts, Unchecked};
+use super::{Finding, Key, Kind, Source, millis, period};
+use crate::folders::FolderRow;
+use crate::folders::problem::FolderProblem;
+use crate::folders::replica::protocol::{Denial, ReplicaError};
+use crate::folders::replica::status::ReplicaTrouble;
+use crate::folders::status::{MemberStatus, Presence, Stop};
+use crate::mesh::NodeId;
+use crate::text::{first_few, quantity};
+
+/// What is known about a folder of this device.
+#[derive(Clone, Debug)]
+pub struct FolderFacts {
+    /// Its status.
+    pub row: FolderRow,
+    /// Its problems.
+    pub problems: Vec<FolderProblem>,
+    /// The names of the devices that have not accepted it yet.
+    pub open_offers: Vec<String>,
+}
+
+impl FolderFacts {
+    pub(super) fn findings(&self, facts: &Facts) -> Vec<Finding> {
+        let me = facts.view.me;
+        let problems = self.problems.iter().enumerate().map(|(index, problem)| Finding {
+            source: Source::Folder(self.row.folder, index),
+            text: problem.to_string(),
+            ..self.classify(problem, me)
+        });
+        let mut all = Vec::from_iter(problems);
+        all.extend(self.only_here(facts));
+        all.extend(self.overdue_backups(facts));
+        if !self.open_offers.is_empty() {
+            let text = format!("offered to {}, but not accepted yet", first_few(&self.open_offers));
+            all.push(Finding { text, ..self.about(Kind::OpenOffer, me) });
+        }
+        all
+    }
+
+    /// What cannot be told now, so that its absence proves nothing.
+    pub(super) fn unchecked(&self, me: NodeId) -> Vec<Unchecked> {
+        let row = &self.row;
+        if row.paused || row.stopped.is_some() {
+            return Vec::new();
+        }
+        if !row.scanned {
+            return vec![Unchecked::Folder(row.folder)];
+        }
+        let key = |kind, device| Unchecked::Key(Key { kind, device, folder: Some(row.folder) });
+        let offline = row.members.iter().filter(|member| member.presence == Presence::Offline);
+        let mut all = Vec::from_iter(offline.map(|member| key(Kind::ReplicaFailing, member.id)));
+        if row.with.is_empty() && !row.members.is_empty() {
+            all.extend([Kind::DiskFull, Kind::Failing].map(|kind| key(kind, me)));
+        }
+        all
+    }
+
+    pub(super) fn member_ids(&self) -> impl Iterator<Item = NodeId> {
+        self.row.members.iter().map(|member| member.id)
+    }
+
+    fn about(&self, kind: Kind, device: NodeId) -> Finding {
+        Finding::about(kind, device, Some(self.row.folder))
+    }
+
+    fn classify(&self, problem: &FolderProblem, me: NodeId) -> Finding {
+        let (kind, count) = match problem {
+            FolderProblem::Unshared => (Kind::Unshared, 0),
+            FolderProblem::Stopped(Stop::RootMissing) => (Kind::FolderMissing, 0),
+            FolderProblem::Stopped(_) => (Kind::FolderStopped, 0),
+            FolderProblem::Stalled => (Kind::DiskStalled, 0),
+            FolderProblem::Held(_, count) => (Kind::Held, *count),
+            FolderProblem::Damaged(paths) | FolderProblem::Repaired(paths) => {
+                (Kind::Damaged, paths.len())
+            }
+            FolderProblem::AfterRemoval(_) => (Kind::RemovedDevice, 0),
+            FolderProblem::MassChange(_) => (Kind::MassChange, 0),
+            FolderProblem::HistoryFillsDisk(_) => (Kind::HistoryFillsDisk, 0),
+            FolderProblem::LimitReached => (Kind::PathLimit, 0),
+            FolderProblem::Failing(count, _) => (Kind::Failing, *count),
+            FolderProblem::DiskFull(count, _) => (Kind::DiskFull, *count),
+            FolderProblem::Unreadable(count, _) => (Kind::Unreadable, *count),
+            FolderProblem::Uncopyable(paths) => (Kind::Uncopyable, paths.len()),
+            // All folders share one database.
+            FolderProblem::Unsaved(_) => return Finding::about(Kind::Unsaved, me, None),
+            FolderProblem::Replica(name, trouble) => return self.of_replica(name, trouble, me),
+        };
+        Finding { count: count as u64, ..self.about(kind, me) }
+    }
+
+    /// What the replica's device sees too has the key under which that device reports it.
+    fn of_replica(&self, name: &str, trouble: &ReplicaTrouble, me: NodeId) -> Finding {
+        let is_it = |member: &&MemberStatus| member.replica.iter().any(|one| one.name == name);
+        let device = self.row.members.iter().find(is_it).map_or(me, |member| member.id);
+        match trouble {
+            _ if trouble.is_offer() => self.about(Kind::OpenOffer, device),
+            ReplicaTrouble::Failing(ReplicaError::Denied(Denial::Full)) => {
+                Finding::about(Kind::ReplicaFull, device, None)
+            }
+            ReplicaTrouble::Failing(ReplicaError::Denied(Denial::Disk(_))) => {
+                Finding::about(Kind::ReplicaStorage, device, None)
+            }
+            ReplicaTrouble::Failing(_) | ReplicaTrouble::OlderVersion => {
+                Finding { depends_on: vec![me], ..self.about(Kind::ReplicaFailing, device) }
+            }
+            ReplicaTrouble::Unreadable(count, _) => {
+                Finding { count: *count as u64, ..self.about(Kind::Unreadable, me) }
+            }
+            _ => self.about(Kind::Replica, device),
+        }
+    }
+
+    fn only_here(&self, facts: &Facts) -> Option<Finding> {
+        let FolderRow { safety, members, .. } = &self.row;
+        let age = overdue(safety.only_here_since_ms?, facts)?;
+        let verb = if safety.only_here == 1 { "has" } else { "have" };
+        let changes = quantity(safety.only_here, "change");
+        let names = Vec::from_iter(self.member_ids().map(|id| facts.view.name(&id)));
+        let (why, remedy) = if self.row.receive_only {
+            ("because this copy is receive-only".into(), "copy the files elsewhere, and revert it")
+        } else if self.row.paused {
+            ("because the folder is paused".into(), "resume it")
+        } else if names.is_empty() {
+            ("because the folder is not shared".into(), "share it with another device")
+        } else if members.iter().all(|member| member.partial) {
+            let why = "as far as is known, because all other members exclude or ignore files";
+            (why.into(), "share it with a device that keeps everything")
+        } else {
+            (format!("and not confirmed by {}", first_few(&names)), Kind::OnlyHere.remedy())
+        };
+        Some(Finding {
+            text: format!("{changes} {verb} been only on this device for {age}, {why}"),
+            remedy,
+            since_ms: safety.only_here_since_ms,
+            count: safety.only_here,
+            may_pass: self.is_starting() || members.iter().any(is_catching_up),
+            depends_on: self.member_ids().collect(),
+            ..self.about(Kind::OnlyHere, facts.view.me)
+        })
+    }
+
+    fn overdue_backups(&self, facts: &Facts) -> impl Iterator<Item = Finding> {
+        self.row.safety.backups.iter().filter_map(|backup| {
+            let age = overdue(backup.since_ms, facts)?;
+            let member = self.row.members.iter().find(|member| member.id == backup.replica)?;
+            if member.replica.as_ref()?.troubles.iter().any(ReplicaTrouble::is_offer) {
+                return None;
+            }
+            Some(Finding {
+                text: format!("its backup has not been confirmed for {age}"),
+                remedy: if self.row.paused {
+                    "resume the folder here"
+                } else {
+                    Kind::NoBackup.remedy()
+                },
+                since_ms: Some(backup.since_ms),
+                // A device that reaches nobody cannot tell on whose side the fault is.
+                may_pass: facts.is_alone() || self.is_starting() || is_catching_up(member),
+                depends_on: vec![facts.view.me],
+                ..self.about(Kind::NoBackup, backup.replica)
+            })
+        })
+    }
+
+    /// Whether the first scan is running, before which nothing is sent.
+    fn is_starting(&self) -> bool {
+        !self.row.scanned && !self.row.paused && self.row.stopped.is_none()
+    }
+}
+
+/// The time since then in words, if it is too long.
+fn overdue(since_ms: u64, facts: &Facts) -> Option<String> {
+    let age_ms = facts.now_ms.saturating_sub(since_ms);
+    (age_ms >= millis(facts.unsafe_after)).then(|| period(age_ms))
+}
+
+fn is_catching_up(member: &MemberStatus) -> bool {
+    member.presence == Presence::Online && member.backlog.is_none_or(|count| count > member.failing)
+}

@@ -1,0 +1,39 @@
+//! The one list of problems, for the whole network. PURE.
+//!
+//! An [`Observation`] collects the [`Finding`]s of a moment: this device's own, and those in the
+//! [`Report`]s on the other devices' cards. The [`Ledger`] follows them over time, and decides
+//! which are problems, which are passed on, and when the user is told. Each [`Kind`] declares the
+//! rules for that.
+
+mod copies;
+mod finding;
+mod folders;
+mod kind;
+mod ledger;
+mod messages;
+mod observation;
+mod publisher;
+mod report;
+#[cfg(test)]
+mod tests;
+
+pub use copies::discount_copies;
+pub use finding::{Finding, Key, Source};
+pub use folders::FolderFacts;
+pub use kind::{Area, Kind, Severity};
+pub use ledger::{Change, Ledger, Listed, Mute, Saved};
+pub use messages::undelivered;
+pub use observation::{Facts, Observation, Verdict};
+pub use publisher::Publisher;
+pub use report::{Report, ReportKey, ReportKeys, Reported, Version};
+
+fn millis(duration: std::time::Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// A time in its largest whole unit.
+fn period(ms: u64) -> String {
+    let units = [(86_400_000, "day"), (3_600_000, "hour"), (60_000, "minute")];
+    let (size, unit) = units.into_iter().find(|(size, _)| ms >= *size).unwrap_or((1000, "second"));
+    crate::text::quantity(ms / size, unit)
+}

@@ -1,0 +1,153 @@
+//! Second copies and backups.
+
+use super::*;
+use crate::folders::replica::protocol::Denial;
+use crate::folders::replica::status::{ReplicaStatus, ReplicaTrouble};
+use crate::folders::safety::Backup;
+
+/// The laptop has a change that the NAS lacks.
+fn with_change(presence: Presence) -> World {
+    let mut world = World::new();
+    let row = &mut world.laptop.folder.row;
+    row.safety.only_here = 1;
+    row.safety.only_here_since_ms = Some(world.now_ms);
+    row.members[0].presence = presence;
+    row.members[0].backlog = Some(1);
+    world
+}
+
+/// The NAS is a replica that has just been confirmed.
+fn as_replica(mut world: World) -> World {
+    let row = &mut world.laptop.folder.row;
+    row.safety.backups = vec![Backup { replica: NAS, confirmed_ms: None, since_ms: world.now_ms }];
+    row.members[0].presence = Presence::Offline;
+    row.members[0].replica = Some(ReplicaStatus {
+        name: "nas".into(),
+        summary: None,
+        verified_ms: None,
+        recovery: [0; 32],
+        needs_code: false,
+        troubles: Vec::new(),
+    });
+    world
+}
+
+#[test]
+fn a_change_without_a_second_copy_is_one_problem_after_three_days() {
+    let mut world = as_replica(with_change(Presence::Offline));
+    world.run(3 * 86_400 - 60);
+    assert_eq!(world.shown(), NOTHING);
+    world.run(200);
+    assert_eq!(world.laptop.told, ["+only-here"]);
+    let [one] = &world.list()[..] else { panic!("{:?}", world.shown()) };
+    assert!(one.finding.text.starts_with("1 change has been only on this device for 3 days"));
+}
+
+#[test]
+fn a_device_that_wakes_after_two_weeks_reconnects_and_a_running_transfer_gets_a_day() {
+    let mut world = with_change(Presence::Offline);
+    world.now_ms += 14 * DAY_MS;
+    world.run(40);
+    assert_eq!(world.shown(), ["(only-here)"]);
+    world.laptop.folder.row.members[0].presence = Presence::Online;
+    world.run(20 * 3600);
+    world.laptop.restart();
+    world.laptop.folder.row.members[0].presence = Presence::Offline;
+    world.run(40);
+    world.laptop.folder.row.members[0].presence = Presence::Online;
+    assert_eq!(world.laptop.told, NOTHING);
+    world.run(5 * 3600);
+    assert_eq!(world.laptop.told, ["+only-here"]);
+}
+
+#[test]
+fn a_device_that_is_cut_off_blames_no_other() {
+    let mut world = as_replica(World::new());
+    world.nas.is_on = false;
+    world.laptop.alarms = vec![Kind::CutOff];
+    world.run(6 * 86_400);
+    assert_eq!(world.shown(), ["cut-off"]);
+    world.laptop.alarms.clear();
+    world.others = vec![node(NodeId([2; 32]), NodeState::Alive, Text::default())];
+    world.run(40);
+    assert_eq!(world.laptop.told, ["+cut-off", "-cut-off"]);
+    world.run(10);
+    assert_eq!(world.laptop.told[2..], ["+no-backup"]);
+}
+
+#[test]
+fn a_full_disk_elsewhere_explains_the_missing_copy_unless_it_is_muted() {
+    let mut world = with_change(Presence::Stopped);
+    world.nas.folder.problems = vec![FolderProblem::DiskFull(1, String::new())];
+    world.now_ms += 4 * DAY_MS;
+    world.run(100);
+    assert_eq!(world.shown(), ["disk-full"]);
+    world.mute_first(Mute::WhileItLasts);
+    world.run(50);
+    assert_eq!(world.laptop.told, ["+disk-full", "+only-here"]);
+}
+
+#[test]
+fn a_full_replica_is_one_problem_whichever_end_sees_it_first() {
+    let mut world = as_replica(World::new());
+    world.nas.alarms = vec![Kind::ReplicaFull];
+    world.run(10);
+    let full = ReplicaTrouble::Failing(Denial::Full.into());
+    world.laptop.folder.problems = vec![FolderProblem::Replica("nas".into(), full)];
+    world.run(10);
+    assert_eq!(world.shown(), ["replica-full"]);
+    assert_eq!((world.laptop.told.len(), world.laptop.reports), (1, 1));
+}
+
+#[test]
+fn a_database_that_cannot_be_copied_is_a_problem_and_an_open_offer_is_a_note() {
+    let mut world = World::new();
+    world.nas.folder.problems = vec![FolderProblem::Uncopyable(vec!["otter.db".into()])];
+    world.laptop.folder.open_offers = vec!["desk".into()];
+    world.run(7200);
+    assert_eq!(world.shown(), ["uncopyable", "(open-offer)"]);
+    assert_eq!(world.laptop.told, ["+uncopyable"]);
+    assert!(!format!("{:?}", world.list()).contains("otter"));
+}
+
+#[test]
+fn a_copy_that_is_reported_as_lost_does_not_count_even_after_its_device_has_gone_off() {
+    for mut world in [World::new(), as_replica(World::new())] {
+        let row = &mut world.laptop.folder.row;
+        row.totals.files = 7;
+        row.safety.copies = 2;
+        match row.members[0].replica {
+            Some(_) => world.nas.alarms = vec![Kind::ReplicaStorage],
+            None => world.nas.folder.problems = vec![MISSING],
+        }
+        world.run(10);
+        world.nas.is_on = false;
+        world.laptop.restart();
+        let mut row = world.laptop.folder.row.clone();
+        discount_copies(&mut row, &world.laptop.ledger);
+        assert_eq!((row.safety.copies, row.safety.only_here), (1, 7));
+        world.mute_first(Mute::WhileItLasts);
+        world.now_ms += 4 * DAY_MS;
+        world.run(50);
+        assert_eq!(world.laptop.told[1..], ["+only-here"]);
+    }
+}
+
+#[test]
+fn a_disk_stays_full_while_the_only_writer_is_off() {
+    let mut world = World::new();
+    for _ in 0..3 {
+        world.laptop.is_on = true;
+        world.nas.folder.row.with = vec![LAPTOP];
+        world.run(20);
+        world.nas.alarms = vec![Kind::ReplicaFull];
+        world.nas.folder.problems = vec![FolderProblem::DiskFull(1, String::new())];
+        world.run(20);
+        world.laptop.is_on = false;
+        world.nas.folder.row.with.clear();
+        world.nas.alarms.clear();
+        world.nas.folder.problems.clear();
+        world.run(7200);
+    }
+    assert_eq!(world.nas.told, ["+replica-full", "+disk-full"]);
+}

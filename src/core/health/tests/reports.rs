@@ -1,0 +1,113 @@
+//! The format of reports, and its limits.
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::health::observation::REPORTED_MAX;
+use crate::health::report::PROBLEMS_MAX;
+
+fn report(problems: usize) -> Report {
+    let one = Reported { kind: Kind::DiskFull, folder: Some(FOLDER.id()), since_s: 9, count: 2 };
+    let problems = vec![one; problems];
+    Report { version: Version([0, 5, 0]), free_bytes: Some(3 << 20), problems, ..Report::default() }
+}
+
+#[test]
+fn a_report_and_the_saved_ledger_keep_their_formats() {
+    let words = "health=s2SzmphSt58UctKpww3LPv4jw7fBlUZq p=8v1h2GpJm5Qt-Ejwf29kY4tuUkJHwGAzHg";
+    assert_eq!(&*report(1).write(&NAS, &keys()), words);
+    assert_eq!(Report::read(&NAS, &format!("folders {words} +a=b"), &keys()), Some(report(1)));
+
+    let memo = serde_json::json!({
+        "since_ms": 5, "lasted_ms": 0, "reported": true, "raised": true, "told": true,
+        "shown": true, "mute": {"Until": 9},
+    });
+    let key = serde_json::json!({"kind": 20, "device": NAS, "folder": null});
+    let file = serde_json::json!({"usual_port": 8100, "problems": [[key, memo]]});
+    let ledger = Ledger::new(serde_json::from_value(file.clone()).unwrap());
+    assert_eq!(serde_json::json!(ledger.saved()), file);
+}
+
+#[test]
+fn the_manual_has_every_kind_with_its_number() {
+    let manual = include_str!("../../../../docs/health.md");
+    for kind in Kind::ALL {
+        let row = format!("| {} | `{}` |", u8::from(*kind), kind.name());
+        assert!(manual.contains(&row), "{row}");
+    }
+}
+
+#[test]
+fn only_the_network_reads_a_report_and_only_members_read_about_a_folder() {
+    let words = report(1).write(&NAS, &keys());
+    let stranger = ReportKeys { network: ReportKey::of_network(b""), ..keys() };
+    assert_eq!(Report::read(&NAS, &words, &stranger), None);
+    assert_eq!(Report::read(&LAPTOP, &words, &keys()), None, "it was copied from another card");
+
+    let mut world = World::new();
+    world.nas.folder.problems = vec![MISSING];
+    world.laptop.keys.folders.clear();
+    world.run(10);
+    assert_eq!(world.shown(), ["(other-folder)"]);
+    assert_eq!(world.nas_verdict(), Verdict::Unknown);
+    world.laptop.keys.folders.insert(FOLDER.id(), ReportKey::of_folder(&FOLDER.reader()));
+    assert_eq!(world.shown(), ["folder-missing"]);
+}
+
+#[test]
+fn problems_that_do_not_fit_or_are_from_a_later_version_are_still_problems() {
+    let words = report(1000).write(&NAS, &keys());
+    assert!(words.len() < 512);
+    assert_eq!(Report::read(&NAS, &words, &keys()).unwrap().problems.len(), PROBLEMS_MAX);
+    let mut world = World::new();
+    let head = keys().network.seal("health=", &NAS, vec![9, 0, 0, 2, 0, 0, 0, 0, 42]);
+    let later = keys().network.seal("p=", &NAS, vec![250; 20]);
+    world.nas.tags = Text::first_of(&format!("{head} {later}"));
+    assert_eq!(world.shown(), ["other", "more"]);
+    assert!(world.list()[0].since_ms <= world.now_ms);
+}
+
+#[test]
+fn the_list_of_a_large_network_is_bounded() {
+    let mut world = World::new();
+    for number in 0..400u16 {
+        let mut id = NodeId([9; 32]);
+        id.0[1..3].copy_from_slice(&number.to_be_bytes());
+        world.others.push(node(id, NodeState::Alive, report(1).write(&id, &keys())));
+    }
+    assert_eq!(world.shown()[REPORTED_MAX..], ["more"]);
+}
+
+#[test]
+fn free_space_is_sent_again_only_after_a_minute_and_a_notable_change() {
+    let mut publisher = Publisher::default();
+    let sent = [(0, 1000), (10, 500), (60, 950), (120, 800)].map(|(second, mib): (u64, u64)| {
+        let report = Report { free_bytes: Some(mib << 20), ..report(0) };
+        publisher.is_due(second * 1000, &[]) && publisher.offer(second * 1000, &report)
+    });
+    assert_eq!(sent, [true, false, false, true]);
+}
+
+proptest! {
+    #[test]
+    fn a_damaged_report_of_problems_is_never_clean(
+        at in 0..120usize, cut in 0..120usize, noise in "(p=|health=| |\\PC){0,8}",
+    ) {
+        let mut words = report(3).write(&NAS, &keys()).to_string();
+        words.replace_range(at..(at + cut).min(words.len()), &noise);
+        prop_assert!(Report::read(&NAS, &words, &keys()).is_none_or(|read| !read.is_clean()));
+    }
+
+    #[test]
+    fn any_bytes_from_a_member_give_a_bounded_list(
+        words in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..12), 1..20),
+    ) {
+        let prefixes = ["health="].into_iter().chain(std::iter::repeat("p="));
+        let sealed = prefixes.zip(words).map(|(prefix, bytes)| keys().network.seal(prefix, &NAS, bytes));
+        let mut world = World::new();
+        world.nas.tags = Text::first_of(&Vec::from_iter(sealed).join(" "));
+        world.run(6);
+        prop_assert!(world.list().len() <= PROBLEMS_MAX + 2);
+        prop_assert!(world.list().iter().all(|listed| listed.finding.key.device == NAS));
+    }
+}

@@ -1,0 +1,42 @@
+//! Counts this process's calls on the state directory and on replicas, so that a disk that hangs is
+//! noticed. Each folder counts its own.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use redb::{CommitError, WriteTransaction};
+
+use crate::os::{Activity, Op};
+
+static DISKS: Mutex<BTreeMap<Disk, Arc<Activity>>> = Mutex::new(BTreeMap::new());
+
+/// A disk, by what is on it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Disk {
+    /// The state directory.
+    State,
+    /// The directory of a replica.
+    Replica(PathBuf),
+}
+
+impl Disk {
+    /// Makes a call, and counts it.
+    pub(super) fn call<T>(self, op: Op, call: impl FnOnce() -> T) -> T {
+        let activity =
+            DISKS.lock().unwrap_or_else(PoisonError::into_inner).entry(self).or_default().clone();
+        let _under_way = activity.begin(op);
+        call()
+    }
+}
+
+/// The [`Activity::sample`] of each disk.
+pub fn samples() -> Vec<(Disk, [Option<u64>; 2])> {
+    let disks = DISKS.lock().unwrap_or_else(PoisonError::into_inner);
+    disks.iter().map(|(disk, activity)| (disk.clone(), activity.sample())).collect()
+}
+
+/// Commits to a database in the state directory.
+pub(super) fn commit(transaction: WriteTransaction) -> Result<(), CommitError> {
+    Disk::State.call(Op::Sync, || transaction.commit())
+}
