@@ -6,6 +6,7 @@ mod common;
 mod dist;
 mod docs;
 mod folders;
+mod health;
 mod hostile;
 mod household;
 mod mail;

@@ -4,6 +4,8 @@ reach   The time from a start, and from a wake, until a forwarded port delivers 
         LAN; one of them is off and does not answer, or else all are on.
 idle    Memory and sent bytes of two idle members, with and without offline members. These have signed cards in the
         directory, with addresses that do not answer.
+health  The time from a detected problem until another member lists it, how much of a flapping problem is sent, and the
+        idle traffic of three members.
 
 Run it as scripts/bench.sh offline. KITH_NODE=PATH measures that program, and nothing is compiled.
 """
@@ -20,6 +22,7 @@ import time
 from pathlib import Path
 
 from cards import add_members
+from health import health
 from lan import TIMEOUT, Lan, Machine, wait
 
 SERVICE_PORT = 7000
@@ -137,8 +140,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(
         prog="scripts/bench.sh offline", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--what", choices=["reach", "idle"], help="only this part")
-    parser.add_argument("--baseline", help="another build of kith, which takes turns in reach")
+    parser.add_argument("--what", choices=["reach", "idle", "health"], help="only this part")
+    parser.add_argument("--baseline", help="another build of kith, for reach and health")
     parser.add_argument("--rounds", type=int, default=4, help="number of starts and of wakes (4)")
     parser.add_argument("--members", type=int, default=1000, help="number of offline members (1000)")
     parser.add_argument("--seconds", type=int, default=60, help="how long idle traffic is counted (60)")
@@ -147,7 +150,7 @@ def main() -> None:
         sys.exit("bench: this needs its own namespaces; run scripts/bench.sh offline")
     args.program = os.environ["KITH_NODE"]
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as root:
-        for measure in (reach, idle):
+        for measure in (reach, idle, health):
             if args.what in (None, measure.__name__):
                 measure(args, Path(root))
     print(f"load average: {os.getloadavg()[0]:.1f}")

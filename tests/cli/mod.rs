@@ -3,4 +3,4 @@
 mod errors;
 mod hints;
 mod verbs;
-mod watching;
+pub mod watching;

@@ -116,6 +116,14 @@ fn alice_and_bob() -> (Node, Node) {
     (alice, bob)
 }
 
+/// Waits until the terminal UI has shown these words.
+pub fn top_shows(node: &Node, words: &[&str]) {
+    let mut top = Terminal::run(node, "top", (250, 24), &[]);
+    top.printed.wait_for(words);
+    top.press("q");
+    assert_eq!(top.end().0, Some(0));
+}
+
 #[test]
 fn the_full_screen_shows_the_daemon_and_gives_the_terminal_back() {
     let (alice, bob) = alice_and_bob();

@@ -6,6 +6,7 @@ mod files;
 mod folder_peer;
 mod folders;
 mod greeting;
+mod health;
 mod linked;
 mod packets;
 mod queries;

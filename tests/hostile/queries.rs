@@ -19,7 +19,7 @@ use crate::common::{Node, node, wait_until};
 use crate::hostile::client::{Hostile, Key, Liar, VER, card};
 use crate::hostile::linked::links;
 
-fn tagged_card(identity: &Identity, words: &str) -> Record {
+pub fn tagged_card(identity: &Identity, words: &str) -> Record {
     let ver = kith::mesh::Ver { seq: 2, ..VER };
     Record::sign(Card { tags: Text::first_of(words), ..card(identity, "", ver) }.into(), identity)
 }

@@ -42,7 +42,7 @@ impl Device {
         }
     }
 
-    fn home(&self) -> PathBuf {
+    pub fn home(&self) -> PathBuf {
         self.dir.join("home")
     }
 
@@ -116,7 +116,7 @@ impl Device {
         assert!(!self.log().contains("panicked at"), "{} has panicked", self.dir.display());
     }
 
-    fn log(&self) -> String {
+    pub fn log(&self) -> String {
         fs::read_to_string(self.dir.join("log")).expect("our own file")
     }
 

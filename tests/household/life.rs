@@ -72,6 +72,13 @@ impl Life<'_> {
         life.reunite();
     }
 
+    /// Only sets up a laptop, a NAS and a PC.
+    pub fn move_in(house: &mut House) {
+        let mut life = Life { house, rng: SeededRng::new(1) };
+        life.begin();
+        life.join("pc", None);
+    }
+
     fn begin(&mut self) {
         self.house.model.admit("laptop", Site::Home, None);
         self.house.install(Site::Home, HOSTS.start, &["-s", "label=laptop"]);

@@ -5,6 +5,7 @@
 //! CONTRIBUTING.md lists the environment variables.
 
 mod device;
+mod health;
 mod house;
 mod judge;
 mod life;

@@ -72,7 +72,8 @@ fn a_changed_or_deleted_file_fails_at_both_ends_and_blocks_no_other() {
 
     let first = desk.ask(&["receive"]);
     assert_eq!(first.code, Some(1), "{first:?}");
-    for name in ["cv.txt", "edited.txt", "gone.txt"] {
+    assert!(!first.stderr.contains("cannot receive cv.txt"), "it is superseded: {first:?}");
+    for name in ["edited.txt", "gone.txt"] {
         assert!(first.stderr.contains(&format!("cannot receive {name}")), "{first:?}");
     }
     assert_eq!(downloads(&desk), ["cv.txt=corrected", "other.txt=other"]);
@@ -84,7 +85,8 @@ fn a_changed_or_deleted_file_fails_at_both_ends_and_blocks_no_other() {
     // A failure is an error only once, and a file that is back is received.
     fs::rename(path(&laptop, "away.txt"), path(&laptop, "gone.txt")).unwrap();
     let second = desk.ask(&["receive"]);
-    assert!(second.code == Some(0) && second.stderr.contains("skipped cv.txt"), "{second:?}");
+    assert!(second.code == Some(0) && second.stderr.contains("skipped edited.txt"), "{second:?}");
+    assert!(!second.stderr.contains("cv.txt"), "{second:?}");
     wait_sent(&laptop, &[changed, "received", changed, "received", "received"]);
 }
 

@@ -154,3 +154,12 @@ fn status_names_a_pending_restart_and_up_reports_it() {
     assert!(desk.run(&["up"]).stderr.contains("restarted kith"));
     assert!(!desk.ok(&["status"]).contains("restart"));
 }
+
+#[test]
+fn invite_prints_the_command_to_paste_and_a_qr_code_only_on_request() {
+    let home = Home::first("desk");
+    let shown = on_terminal(&home, "kith invite", "").stdout;
+    assert!(shown.contains("\nkith up kithjoin") && !shown.contains('▄'), "{shown}");
+    assert!(on_terminal(&home, "kith invite --qr", "").stdout.contains('▄'));
+    assert!(home.ok(&["invite"]).starts_with("kithjoin"));
+}
