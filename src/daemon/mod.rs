@@ -224,7 +224,6 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         counters: Arc::default(),
     });
     let replica_key = identity.replica_key();
-    let crypto: Arc<dyn Crypto + Send + Sync> = Arc::new(identity);
     let nobody = View { me: id, changed_ms: start_ms, ..View::nothing() };
     let (view, _) = watch::channel(Arc::new(nobody));
     let (pieces, _) = watch::channel(Arc::default());
@@ -243,7 +242,8 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     let tally = shared.counters.clone();
     // Without a configuration directory, verbs find this daemon by its state directory.
     let known_by = known_by(&sources).or_else(|| loaded.state_dir.clone());
-    let control = control(flags, &loaded, state.clone(), &said, id, listen, tally)?;
+    let control = control(flags, &loaded, state.clone(), &said, &identity, listen, tally)?;
+    let crypto: Arc<dyn Crypto + Send + Sync> = Arc::new(identity);
     let alarms = control.facts.alarms.clone();
     let mut control = ControlConfig { known_by, ..control };
     control.facts.downloads = DownloadDir::new(downloads.clone(), settings).path();
@@ -501,13 +501,14 @@ fn control(
     loaded: &Loaded,
     state: Option<Arc<StateDir>>,
     said: &Said,
-    id: crate::mesh::NodeId,
+    identity: &Identity,
     listen: SocketAddr,
     tally: Arc<LinkCounters>,
 ) -> Result<ControlConfig, CliError> {
     let health = HealthState::open(
         HealthFile(state.clone()),
         loaded.settings.network.secret.clone(),
+        identity.replica_key(),
         loaded.settings.health,
         picks_port(&flags.sources(), loaded).then_some(listen.port()),
     );
@@ -537,7 +538,7 @@ fn control(
         listen: loaded.settings.control.listen,
         hermes: hermes_socket(loaded.settings.control.hermes_port),
         facts: DaemonInfo {
-            id,
+            id: identity.id(),
             label: said.card.label.to_string(),
             listen: vec![listen],
             state_dir: loaded.state_dir.clone(),

@@ -21,14 +21,18 @@ fn report(author: NodeId, kinds: &[Kind]) -> String {
     let problem =
         |kind: &Kind| Reported { kind: *kind, folder: None, since_s: u32::MAX, count: u32::MAX };
     let problems = kinds.iter().map(problem).collect();
-    let keys = ReportKeys { network: ReportKey::of_network(b""), folders: Default::default() };
+    let keys = ReportKeys {
+        device: Identity::generate().unwrap().replica_key(),
+        network: ReportKey::of_network(b""),
+        folders: Default::default(),
+    };
     let report = Report { version: Version([0, 4, 9]), problems, ..Report::default() };
     report.write(&author, &keys).to_string()
 }
 
 #[test]
 fn a_malformed_report_is_never_ok_and_no_report_says_anything_about_another_device() {
-    let cases: [Case; 9] = [
+    let cases: [Case; 10] = [
         ("ok", |id| report(id, &[])),
         ("unknown", |_| "health= p= health".into()),
         ("unknown", |_| format!("health=\x1b[2J<b>$(id) p={}", "A".repeat(900))),
@@ -36,6 +40,7 @@ fn a_malformed_report_is_never_ok_and_no_report_says_anything_about_another_devi
         ("unknown", |_| report(NodeId([1; 32]), &[])),
         ("unknown", |id| report(id, &[]) + &" p=x".repeat(200)),
         ("degraded", |id| report(id, &[Kind::Hook]).split(' ').next().unwrap().into()),
+        ("unknown", |id| report(id, &[]) + " k= k=! k=" + &"A".repeat(800)),
         ("degraded", |id| report(id, &[Kind::Removed, Kind::OnlyHere])),
         ("degraded", |id| report(id, &Kind::ALL.repeat(20))),
     ];

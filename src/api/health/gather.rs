@@ -89,7 +89,8 @@ pub(super) async fn gather(context: &ApiContext) -> Result<Assessment, Failure> 
     let own = own.into_iter().map(|(kind, text)| Finding::of_daemon(kind, facts.id, text));
 
     let network = ReportKey::of_network(facts.health.secret.expose().as_bytes());
-    let mut keys = ReportKeys { network, folders: BTreeMap::new() };
+    let mut keys =
+        ReportKeys { device: facts.health.device.clone(), network, folders: BTreeMap::new() };
     let has_answered = shown.is_some();
     let mut folders = BTreeMap::new();
     let mut of_folders = Vec::new();

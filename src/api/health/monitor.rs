@@ -1,5 +1,6 @@
 //! Keeps the ledger current, publishes this device's report, and tells the user of changes.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -10,15 +11,16 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::desktop;
-use super::gather::{Assessment, gather};
+use super::gather::{Assessment, briefly, gather};
 use super::shapes::Problem;
 use super::state::locked;
-use crate::actors::messages::Tell;
+use crate::actors::messages::{MembersWanted, Tell};
 use crate::actors::send_unbounded;
 use crate::api::common::context::ApiContext;
 use crate::api::folders::hosting::hosted;
 use crate::api::http::server::ApiThread;
-use crate::health::{Change, Publisher, Report, Version};
+use crate::folders::FolderId;
+use crate::health::{Audience, Change, Publisher, Report, Reported, Version};
 use crate::hooks::{Event, EventKind, FolderRef, NodeRef, ProblemRef};
 use crate::mesh::topology;
 use crate::net::cadence::{self, Cadence};
@@ -149,11 +151,38 @@ impl Monitor {
         }
         let free_bytes = timeout(SPACE_TIMEOUT, self.free_bytes(assessment)).await.ok().flatten();
         *locked(&self.context.facts.health.free_bytes) = free_bytes;
-        let report =
-            Report { version: Version::current(), free_bytes, problems, ..Report::default() };
+        let audiences = self.audiences(&problems, assessment).await;
+        let report = Report {
+            version: Version::current(),
+            free_bytes,
+            problems,
+            audiences,
+            ..Report::default()
+        };
         if self.publisher.offer(now_ms, &report) {
             self.send(report.write(&me, &assessment.keys));
         }
+    }
+
+    /// Who may read about the folders of these problems; nobody while the member list is unknown.
+    async fn audiences(
+        &self,
+        problems: &[Reported],
+        assessment: &Assessment,
+    ) -> BTreeMap<FolderId, Audience> {
+        let folders = Vec::from_iter(problems.iter().filter_map(|problem| problem.folder));
+        if folders.is_empty() {
+            return BTreeMap::new();
+        }
+        let Some(list) = briefly(&self.context.services.members, MembersWanted).await else {
+            return folders.into_iter().map(|id| (id, Audience::default())).collect();
+        };
+        let audiences = folders.into_iter().filter_map(|id| {
+            let members = assessment.folders.as_ref()?.get(&id)?.members.iter();
+            let members = Vec::from_iter(members.map(|member| member.id.0));
+            Some((id, Audience::of(id, &members, &list.access, &assessment.view)?))
+        });
+        audiences.collect()
     }
 
     fn send(&self, report: Text<1024>) {

@@ -8,6 +8,7 @@ use tokio::sync::watch;
 
 use super::disks::DiskWatches;
 use super::gather::SentMessages;
+use crate::folders::replica::keys::SecretKey;
 use crate::health::{Ledger, Saved};
 use crate::settings::{HealthSettings, Secret};
 use crate::store::health::HealthFile;
@@ -23,6 +24,7 @@ pub struct HealthState {
     /// What the file contains. It is locked while the file is written.
     saved: Arc<tokio::sync::Mutex<Option<Saved>>>,
     pub(super) secret: Secret,
+    pub(super) device: SecretKey,
     /// The port that the daemon usually listens on, if it does not now.
     pub(super) usual_port: Option<u16>,
     pub(super) messages: Mutex<SentMessages>,
@@ -43,6 +45,7 @@ impl HealthState {
     pub fn open(
         file: HealthFile,
         secret: Secret,
+        device: SecretKey,
         settings: HealthSettings,
         picked_port: Option<u16>,
     ) -> HealthState {
@@ -54,6 +57,7 @@ impl HealthState {
             file,
             saved: Arc::new(saved.into()),
             secret,
+            device,
             messages: Mutex::default(),
             disks: Mutex::default(),
             free_bytes: Mutex::default(),

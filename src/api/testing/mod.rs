@@ -455,6 +455,7 @@ pub fn facts() -> DaemonInfo {
         health: Arc::new(HealthState::open(
             Default::default(),
             "hush".to_owned().into(),
+            crate::folders::replica::keys::SecretKey::from_seed(&[1; 32]),
             crate::settings::Settings::default().health,
             None,
         )),

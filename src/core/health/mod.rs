@@ -5,6 +5,7 @@
 //! which are problems, which are passed on, and when the user is told. Each [`Kind`] declares the
 //! rules for that.
 
+mod audience;
 mod copies;
 mod finding;
 mod folders;
@@ -17,6 +18,7 @@ mod report;
 #[cfg(test)]
 mod tests;
 
+pub use audience::Audience;
 pub use copies::discount_copies;
 pub use finding::{Finding, Key, Source};
 pub use folders::FolderFacts;

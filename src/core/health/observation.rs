@@ -132,7 +132,7 @@ impl Observation {
     fn add_reports(&mut self, facts: &Facts) {
         let mut found = Vec::new();
         for node in facts.view.nodes.iter().filter(|node| node.id != facts.view.me) {
-            let report = Report::read(&node.id, &node.card.tags, facts.keys);
+            let report = Report::read(&node.id, &node.card.key, &node.card.tags, facts.keys);
             if report.as_ref().is_none_or(|report| report.omitted > 0) {
                 self.unchecked.insert(Unchecked::Report(node.id));
             }

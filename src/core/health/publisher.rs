@@ -24,7 +24,9 @@ impl Publisher {
     pub fn offer(&mut self, now_ms: u64, report: &Report) -> bool {
         self.checked_ms = now_ms;
         let is_news = self.has_other(&report.problems)
-            || self.sent.as_ref().is_some_and(|sent| numbers_differ(sent, report));
+            || self.sent.as_ref().is_some_and(|sent| {
+                sent.audiences != report.audiences || numbers_differ(sent, report)
+            });
         if is_news {
             self.sent = Some(report.clone());
         }

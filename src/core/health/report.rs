@@ -11,7 +11,9 @@ use aws_lc_rs::aead::{AES_256_GCM_SIV, Aad, LessSafeKey, Nonce, UnboundKey};
 use data_encoding::BASE64URL_NOPAD;
 use sha2::{Digest, Sha256};
 
+use super::audience::{Audience, Salt, unlock};
 use super::kind::{Kind, Reach};
+use crate::folders::replica::keys::{PublicKey, SecretKey};
 use crate::folders::{FolderId, FolderKey};
 use crate::mesh::NodeId;
 use crate::mesh::record::domain_separated;
@@ -19,7 +21,8 @@ use crate::wire::bounded::Text;
 
 const HEAD: &str = "health=";
 const PROBLEM: &str = "p=";
-/// Maximum number of problems that a report describes.
+const SALT: &str = "k=";
+/// Maximum number of words after the first.
 pub(super) const PROBLEMS_MAX: usize = 12;
 const UNKNOWN_MIB: u32 = u32::MAX;
 
@@ -47,26 +50,32 @@ impl fmt::Display for Version {
 }
 
 /// Encrypts words. With AES-GCM-SIV, a repeated nonce reveals only that two words are equal.
-pub struct ReportKey(LessSafeKey);
+pub struct ReportKey([u8; 32]);
 
 impl ReportKey {
     /// The key of all devices that know a network's secret.
     pub fn of_network(secret: &[u8]) -> ReportKey {
-        ReportKey::new(&Sha256::digest(domain_separated("health", secret)).into())
+        ReportKey(Sha256::digest(domain_separated("health", secret)).into())
     }
 
     /// The key of a folder's members.
     pub fn of_folder(key: &FolderKey) -> ReportKey {
-        ReportKey::new(&key.derive("health"))
+        ReportKey(key.derive("health"))
     }
 
-    fn new(bytes: &[u8; 32]) -> ReportKey {
-        let key = UnboundKey::new(&AES_256_GCM_SIV, bytes).expect("the key has 32 bytes");
-        ReportKey(LessSafeKey::new(key))
+    fn salted(&self, salt: Option<&Salt>) -> ReportKey {
+        let mixed =
+            salt.map(|salt| Sha256::new().chain_update(self.0).chain_update(salt).finalize());
+        ReportKey(mixed.map_or(self.0, Into::into))
+    }
+
+    fn cipher(&self) -> LessSafeKey {
+        LessSafeKey::new(UnboundKey::new(&AES_256_GCM_SIV, &self.0).expect("the key has 32 bytes"))
     }
 
     pub(super) fn seal(&self, prefix: &str, author: &NodeId, mut bytes: Vec<u8>) -> String {
-        let sealed = self.0.seal_in_place_append_tag(nonce(author), Aad::from(prefix), &mut bytes);
+        let sealed =
+            self.cipher().seal_in_place_append_tag(nonce(author), Aad::from(prefix), &mut bytes);
         sealed.expect("a few bytes can be encrypted");
         format!("{prefix}{}", BASE64URL_NOPAD.encode(&bytes))
     }
@@ -74,7 +83,8 @@ impl ReportKey {
     /// The first `N` bytes of a word. Later versions may add more.
     fn open<const N: usize>(&self, prefix: &str, author: &NodeId, word: &str) -> Option<[u8; N]> {
         let mut bytes = BASE64URL_NOPAD.decode(word.strip_prefix(prefix)?.as_bytes()).ok()?;
-        let plain = self.0.open_in_place(nonce(author), Aad::from(prefix), &mut bytes).ok()?;
+        let plain =
+            self.cipher().open_in_place(nonce(author), Aad::from(prefix), &mut bytes).ok()?;
         plain.first_chunk().copied()
     }
 }
@@ -85,6 +95,8 @@ fn nonce(author: &NodeId) -> Nonce {
 
 /// The keys that a device has.
 pub struct ReportKeys {
+    /// Its own.
+    pub device: SecretKey,
     /// That of its network.
     pub network: ReportKey,
     /// Those of its folders.
@@ -113,9 +125,11 @@ pub struct Report {
     pub free_bytes: Option<u64>,
     /// Its problems, the gravest first.
     pub problems: Vec<Reported>,
+    /// For writing: the readers of the folders that have former members.
+    pub audiences: BTreeMap<FolderId, Audience>,
     /// Number of problems for which the reader has no key.
     pub sealed: usize,
-    /// Number of problems that did not fit.
+    /// Number of words that did not fit.
     pub omitted: usize,
 }
 
@@ -127,44 +141,66 @@ impl Report {
 
     /// The words for the card.
     pub fn write(&self, author: &NodeId, keys: &ReportKeys) -> Text<1024> {
-        let free_mib = self.free_bytes.and_then(|bytes| u32::try_from(bytes >> 20).ok());
-        let mut head = self.version.0.to_vec();
-        head.push(u8::try_from(self.problems.len()).unwrap_or(u8::MAX));
-        head.extend(free_mib.unwrap_or(UNKNOWN_MIB).to_le_bytes());
-        let problems = self.problems.iter().filter_map(|problem| {
-            let key = problem.folder.map_or(Some(&keys.network), |id| keys.folders.get(&id))?;
+        let mut words = Vec::new();
+        let mut unwritten = 0;
+        for problem in &self.problems {
+            let key = problem.folder.map_or(Some(&keys.network), |id| keys.folders.get(&id));
+            let Some(key) = key.filter(|_| words.len() < PROBLEMS_MAX) else {
+                unwritten += 1;
+                continue;
+            };
+            let audience = problem.folder.and_then(|id| self.audiences.get(&id));
+            let (salt, locked) = audience.map(|audience| audience.lock(&keys.device)).unzip();
+            let locked = locked.map(|bytes| format!("{SALT}{}", BASE64URL_NOPAD.encode(&bytes)));
+            words.extend(locked.filter(|word| !words.contains(word)));
             let mut bytes = vec![problem.kind.into()];
             bytes.extend(problem.since_s.to_le_bytes());
             bytes.extend(problem.count.to_le_bytes());
-            Some(key.seal(PROBLEM, author, bytes))
-        });
-        let mut words = vec![keys.network.seal(HEAD, author, head)];
-        words.extend(problems.take(PROBLEMS_MAX));
-        Text::first_of(&words.join(" "))
+            words.push(key.salted(salt.as_ref()).seal(PROBLEM, author, bytes));
+        }
+        let free_mib = self.free_bytes.and_then(|bytes| u32::try_from(bytes >> 20).ok());
+        let mut head = self.version.0.to_vec();
+        head.push(u8::try_from(words.len() + unwritten).unwrap_or(u8::MAX));
+        head.extend(free_mib.unwrap_or(UNKNOWN_MIB).to_le_bytes());
+        let head = Text::first_of(&keys.network.seal(HEAD, author, head));
+        words.iter().fold(head, |all, word| Text::new(format!("{} {word}", &*all)).unwrap_or(all))
     }
 
     /// The report among the tags of a card; none if it is absent or malformed.
-    pub fn read(author: &NodeId, tags: &str, keys: &ReportKeys) -> Option<Report> {
+    pub fn read(author: &NodeId, key: &PublicKey, tags: &str, keys: &ReportKeys) -> Option<Report> {
         let head = tags.split(' ').find(|word| word.starts_with(HEAD))?;
         let [major, minor, patch, total, free @ ..] = keys.network.open::<8>(HEAD, author, head)?;
         let free_mib = Some(u32::from_le_bytes(free)).filter(|mib| *mib != UNKNOWN_MIB);
-        let words = tags.split(' ').filter(|word| word.starts_with(PROBLEM)).take(PROBLEMS_MAX);
-        let words = Vec::from_iter(words);
-        let problems = Vec::from_iter(words.iter().filter_map(|word| problem(author, word, keys)));
+        let words =
+            tags.split(' ').filter(|word| word.starts_with(PROBLEM) || word.starts_with(SALT));
+        let (locks, words): (Vec<_>, Vec<_>) =
+            words.take(PROBLEMS_MAX).partition(|word| word.starts_with(SALT));
+        let salts = Vec::from_iter(locks.iter().filter_map(|word| {
+            unlock(
+                &BASE64URL_NOPAD.decode(word.strip_prefix(SALT)?.as_bytes()).ok()?,
+                key,
+                &keys.device,
+            )
+        }));
+        let problems =
+            Vec::from_iter(words.iter().filter_map(|word| problem(author, word, keys, &salts)));
         Some(Report {
             version: Version([major, minor, patch]),
             free_bytes: free_mib.map(|mib| u64::from(mib) << 20),
             sealed: words.len() - problems.len(),
-            omitted: usize::from(total).checked_sub(words.len())?,
+            omitted: usize::from(total).checked_sub(locks.len() + words.len())?,
+            audiences: BTreeMap::new(),
             problems,
         })
     }
 }
 
-fn problem(author: &NodeId, word: &str, keys: &ReportKeys) -> Option<Reported> {
+fn problem(author: &NodeId, word: &str, keys: &ReportKeys, salts: &[Salt]) -> Option<Reported> {
     let of_folders = keys.folders.iter().map(|(id, key)| (Some(*id), key));
     [(None, &keys.network)].into_iter().chain(of_folders).find_map(|(folder, key)| {
-        let [kind, numbers @ ..] = key.open::<9>(PROBLEM, author, word)?;
+        let mut salts = salts.iter().map(Some).chain([None]);
+        let [kind, numbers @ ..] =
+            salts.find_map(|salt| key.salted(salt).open::<9>(PROBLEM, author, word))?;
         let kind = Some(Kind::from(kind)).filter(|kind| kind.rules().reach != Reach::Nobody);
         Some(Reported {
             kind: kind.unwrap_or(Kind::Other),

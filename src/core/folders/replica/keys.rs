@@ -56,6 +56,12 @@ impl SecretKey {
         self.pair.public_key().as_ref().try_into().expect("an Ed25519 key has 32 bytes")
     }
 
+    /// The X25519 secret that only this key and the holder of another share; none if that is invalid.
+    pub fn agree(&self, other: &PublicKey) -> Option<[u8; 32]> {
+        let point = CompressedEdwardsY(*other).decompress().filter(|one| !one.is_small_order())?;
+        Some(point.to_montgomery().mul_clamped(*self.exchange).0)
+    }
+
     pub(super) fn sign(&self, purpose: &str, bytes: &[u8]) -> Signature {
         let signature = self.pair.sign(&domain_separated(purpose, bytes));
         Blob::new(signature.as_ref().to_vec()).expect("an Ed25519 signature has 64 bytes")

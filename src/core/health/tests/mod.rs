@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::folders::problem::FolderProblem;
+use crate::folders::replica::keys::SecretKey;
 use crate::folders::status::{MemberStatus, Presence, Stop};
 use crate::folders::{FolderKey, FolderRow};
 use crate::mesh::NodeId;
@@ -25,7 +26,11 @@ const NOTHING: [&str; 0] = [];
 
 fn keys() -> ReportKeys {
     let folders = [(FOLDER.id(), ReportKey::of_folder(&FOLDER))].into();
-    ReportKeys { network: ReportKey::of_network(b"secret"), folders }
+    ReportKeys {
+        device: SecretKey::from_seed(&[1; 32]),
+        network: ReportKey::of_network(b"secret"),
+        folders,
+    }
 }
 
 fn node(id: NodeId, state: NodeState, tags: Text<1024>) -> NodeView {

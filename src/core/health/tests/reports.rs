@@ -5,6 +5,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::health::observation::REPORTED_MAX;
 use crate::health::report::PROBLEMS_MAX;
+use crate::mesh::access::{Access, FolderRole, Roster};
 
 fn report(problems: usize) -> Report {
     let one = Reported { kind: Kind::DiskFull, folder: Some(FOLDER.id()), since_s: 9, count: 2 };
@@ -16,7 +17,10 @@ fn report(problems: usize) -> Report {
 fn a_report_and_the_saved_ledger_keep_their_formats() {
     let words = "health=s2SzmphSt58UctKpww3LPv4jw7fBlUZq p=8v1h2GpJm5Qt-Ejwf29kY4tuUkJHwGAzHg";
     assert_eq!(&*report(1).write(&NAS, &keys()), words);
-    assert_eq!(Report::read(&NAS, &format!("folders {words} +a=b"), &keys()), Some(report(1)));
+    assert_eq!(
+        Report::read(&NAS, &[0; 32], &format!("folders {words} +a=b"), &keys()),
+        Some(report(1))
+    );
 
     let memo = serde_json::json!({
         "since_ms": 5, "lasted_ms": 0, "reported": true, "raised": true, "told": true,
@@ -41,8 +45,12 @@ fn the_manual_has_every_kind_with_its_number() {
 fn only_the_network_reads_a_report_and_only_members_read_about_a_folder() {
     let words = report(1).write(&NAS, &keys());
     let stranger = ReportKeys { network: ReportKey::of_network(b""), ..keys() };
-    assert_eq!(Report::read(&NAS, &words, &stranger), None);
-    assert_eq!(Report::read(&LAPTOP, &words, &keys()), None, "it was copied from another card");
+    assert_eq!(Report::read(&NAS, &[0; 32], &words, &stranger), None);
+    assert_eq!(
+        Report::read(&LAPTOP, &[0; 32], &words, &keys()),
+        None,
+        "it was copied from another card"
+    );
 
     let mut world = World::new();
     world.nas.folder.problems = vec![MISSING];
@@ -55,10 +63,43 @@ fn only_the_network_reads_a_report_and_only_members_read_about_a_folder() {
 }
 
 #[test]
+fn a_former_member_cannot_read_about_a_folder_although_it_has_the_keys() {
+    let devices = Vec::from_iter((1..=40).map(|number| {
+        (NodeId([number; 32]), ReportKeys { device: SecretKey::from_seed(&[number; 32]), ..keys() })
+    }));
+    let mut view = View { me: NAS, ..View::nothing() };
+    let mut roster = Roster::default();
+    for (id, keys) in &devices {
+        let mut node = node(*id, NodeState::Alive, Text::default());
+        Arc::make_mut(&mut node.card).key = keys.device.public();
+        view.nodes.push(node);
+        roster.members.insert(*id, String::new());
+    }
+    let [former, member] = [&devices[1], &devices[39]];
+    let read = |roster: &Roster| {
+        let access = Access { roster: Some(Arc::new(roster.clone())), ..Access::default() };
+        let audience = Audience::of(FOLDER.id(), &[former.0, member.0], &access, &view);
+        let audiences = audience.map(|one| (FOLDER.id(), one)).into_iter().collect();
+        let words = Report { audiences, ..report(2) }.write(&NAS, &keys());
+        [former, member].map(|(_, own)| {
+            let read = Report::read(&NAS, &keys().device.public(), &words, own).unwrap();
+            (read.problems.len(), read.sealed, read.omitted)
+        })
+    };
+    assert_eq!(read(&roster), [(2, 0, 0); 2]);
+    roster.folders.insert((FOLDER.id().0, former.0), FolderRole::Excluded);
+    assert_eq!(read(&roster), [(0, 2, 0), (2, 0, 0)]);
+    roster.folders.clear();
+    roster.members.remove(&former.0);
+    roster.removed.insert(former.0);
+    assert_eq!(read(&roster), [(0, 2, 0), (2, 0, 0)]);
+}
+
+#[test]
 fn problems_that_do_not_fit_or_are_from_a_later_version_are_still_problems() {
     let words = report(1000).write(&NAS, &keys());
     assert!(words.len() < 512);
-    assert_eq!(Report::read(&NAS, &words, &keys()).unwrap().problems.len(), PROBLEMS_MAX);
+    assert_eq!(Report::read(&NAS, &[0; 32], &words, &keys()).unwrap().problems.len(), PROBLEMS_MAX);
     let mut world = World::new();
     let head = keys().network.seal("health=", &NAS, vec![9, 0, 0, 2, 0, 0, 0, 0, 42]);
     let later = keys().network.seal("p=", &NAS, vec![250; 20]);
@@ -95,7 +136,7 @@ proptest! {
     ) {
         let mut words = report(3).write(&NAS, &keys()).to_string();
         words.replace_range(at..(at + cut).min(words.len()), &noise);
-        prop_assert!(Report::read(&NAS, &words, &keys()).is_none_or(|read| !read.is_clean()));
+        prop_assert!(Report::read(&NAS, &[0; 32], &words, &keys()).is_none_or(|read| !read.is_clean()));
     }
 
     #[test]
