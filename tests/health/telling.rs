@@ -43,7 +43,9 @@ fn the_last_report_of_a_device_that_is_off_comes_through_another_that_learns_not
     // From now on, the key of a folder alone does not open a report.
     drop(Device::called("lost", Some(&laptop)));
     laptop.tell("remove lost --yes");
-    nas.wait("the removal", |nas| nas.tell("members").contains("removed"));
+    nas.wait("the removal", |nas| {
+        nas.node().poll("members").to_string().contains(r#""role":"removed""#)
+    });
     desk.wait("a report", |desk| desk.exit("status nas --check") == Some(0));
     laptop.stop();
     nas.rename("papers", "away");

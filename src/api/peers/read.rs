@@ -9,7 +9,6 @@ use utoipa::{IntoParams, PartialSchema, ToSchema};
 use super::export::ExportFormat;
 use super::tags::filter;
 use crate::actors::messages::{ConfigWanted, PeersWanted, StatusWanted, Trace, WhyWanted};
-use crate::alarms::Topic;
 use crate::api::common::answers::{Answer, answer, ask};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::{Code, Failure};
@@ -18,6 +17,7 @@ use crate::api::health::{Assessment, HealthVerdict, assess};
 use crate::api::operation::operations;
 use crate::api::requests::{Config, Ready};
 use crate::api::shapes::{Graph, Health, HexId, Path, Peers, Router, Shaped, Status, Why};
+use crate::health::Kind;
 use crate::mesh::NodeId;
 use crate::mesh::low_power::PowerMode;
 use crate::text::program::KITH;
@@ -98,6 +98,8 @@ pub(in crate::api) fn status_of(context: &ApiContext, assessment: &Assessment) -
     let problem_list = assessment.problems();
     let counted = problem_list.iter().filter(|problem| problem.counts());
     let problems = Vec::from_iter(counted.map(|problem| problem.line.clone()));
+    let mut own = problem_list.iter().filter(|one| one.counts() && one.device.id.0 == facts.id);
+    let clock = own.find(|one| one.kind == Kind::Clock.name()).map(|one| one.line.clone());
     let devices = assessment.devices().into_iter();
     Status {
         id: HexId(facts.id),
@@ -114,7 +116,7 @@ pub(in crate::api) fn status_of(context: &ApiContext, assessment: &Assessment) -
         problems,
         problem_list,
         unknown_devices: devices.filter(|device| device.health == HealthVerdict::Unknown).count(),
-        clock: facts.alarms.text(Topic::Clock),
+        clock,
         counters: registry.counters.iter().copied().map(|(name, n)| (name.into(), n)).collect(),
         router: registry.router.as_ref().map(Router::from),
         nat: registry.nat.into(),

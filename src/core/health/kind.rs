@@ -127,7 +127,7 @@ kinds! {
         "an offered port names an unknown or changed device" "";
     8 Hook "hook" Warning Log AtOnce(0), All []
         "a hook fails, drops events or is disabled" "";
-    9 MemberList "member-list" Warning Devices AtOnce(30), AsNote []
+    9 MemberList "member-list" Warning Devices AtOnce(30), AsNote [StateDisk]
         "the member list needs attention" "";
     10 Removed "removed" Critical Devices AtOnce(0), Nobody []
         "it was removed from the network" "";
@@ -186,7 +186,7 @@ kinds! {
         "an encrypted replica needs attention" "";
     36 OnlyHere "only-here" Critical Folders After(SETTLE_S), All [FolderMissing, FolderStopped, DiskFull, DiskStalled, HistoryFillsDisk, Held,
             Unshared, StateDisk, ReplicaFull, ReplicaStorage, ReplicaFailing]
-        "changes have no second copy" "switch on a member, or resume the folder there";
+        "changes have no second copy" "make sure that a member is on, and syncs the folder";
     37 NoBackup "no-backup" Warning Folders After(SETTLE_S), Nobody [OnlyHere, CutOff, FolderMissing, FolderStopped, DiskStalled, Unshared,
             StateDisk, ReplicaFull, ReplicaStorage, ReplicaFailing]
         "its backup is overdue" "switch that device on, or check its connection";

@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use self::entry::{Entry, Memo};
-use super::kind::{Reach, Timing};
+use super::kind::{Reach, SETTLE_S, Timing};
 use super::{Finding, Key, Kind, Observation, Reported, Severity};
 use crate::mesh::NodeId;
 
@@ -148,7 +148,8 @@ impl Ledger {
         let found = seen.findings.iter().filter_map(|finding| self.listed(finding, seen.now_ms));
         let mut all = Vec::from_iter(found);
         for (key, entry) in self.entries.iter().filter(|(_, entry)| entry.is_open()) {
-            if seen.is_unchecked(key, entry.memo.reported)
+            let takes_long = entry.is_awaited() && key.kind.detection_s() > SETTLE_S;
+            if (takes_long || seen.is_unchecked(key, entry.memo.reported))
                 && seen.findings.iter().all(|finding| finding.key != *key)
             {
                 let mut listed = remembered(key, entry, seen.now_ms);

@@ -6,6 +6,7 @@
 //! rules for that.
 
 mod audience;
+mod clocks;
 mod copies;
 mod finding;
 mod folders;

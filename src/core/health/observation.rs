@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::clocks::blame;
 use super::kind::Reach;
 use super::{
     Finding, FolderFacts, Key, Kind, Listed, Report, ReportKeys, Reported, Severity, Source,
@@ -84,7 +85,7 @@ impl Observation {
                 .into_iter()
                 .collect(),
         };
-        for finding in findings {
+        for finding in findings.into_iter().flat_map(|finding| blame(finding, facts)) {
             // Several parts of the daemon can run into one cause.
             if !seen.findings.contains(&finding) {
                 seen.findings.push(finding);
@@ -187,6 +188,9 @@ fn reported(node: &NodeView, problem: &Reported, facts: &Facts) -> Option<Findin
     finding.count = problem.count.into();
     let since_ms = u64::from(problem.since_s) * 1000;
     finding.since_ms = Some(since_ms).filter(|_| problem.kind != Kind::Clock);
+    if problem.kind == Kind::DiskStalled && problem.folder.is_none() {
+        finding.text = "the disk with kith's state does not respond".into();
+    }
     if finding.count > 0 {
         let noun = if problem.folder.is_some() { "path" } else { "message" };
         finding.text += &format!(" ({})", quantity(finding.count, noun));

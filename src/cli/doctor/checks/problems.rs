@@ -10,7 +10,9 @@ use crate::text::quantity;
 
 pub(super) fn checks(status: &Status, out: &mut Vec<Check>) {
     // The check of the clock reports this device's clock.
-    let is_own_clock = |one: &Problem| one.kind == Kind::Clock.name() && one.device.id == status.id;
+    let is_own_clock = |one: &Problem| {
+        one.counts() && one.kind == Kind::Clock.name() && one.device.id == status.id
+    };
     let listed = status.problem_list.iter().filter(|problem| !is_own_clock(problem));
     let (problems, notes): (Vec<_>, Vec<_>) = listed.partition(|problem| problem.counts());
     let mut found = Vec::from_iter(problems.into_iter().map(|problem| check(problem, status)));

@@ -76,6 +76,11 @@ impl Entry {
         matters.then_some(Memo { lasted_ms, ..self.memo })
     }
 
+    /// Whether this device has found it earlier, and has yet to find it again.
+    pub fn is_awaited(&self) -> bool {
+        !self.memo.reported && matches!(self.sight, Sight::Unchecked | Sight::Awaited(_))
+    }
+
     pub fn is_present(&self) -> bool {
         matches!(self.sight, Sight::Present { .. } | Sight::Explained)
     }

@@ -56,6 +56,7 @@ fn restarts_repeat_nothing_even_if_the_first_scan_takes_an_hour() {
     world.run(3600);
     world.nas.folder.row.scanned = true;
     world.run(70);
+    assert_eq!(world.nas.ledger.list(&world.nas.look(world.nodes(), world.now_ms)).len(), 2);
     world.nas.folder.problems = uncopyable;
     world.run(60);
     assert_eq!(world.laptop.told, ["+hook", "+uncopyable"]);
@@ -124,11 +125,24 @@ fn one_cause_gives_one_problem() {
     world.laptop.alarms = vec![Kind::Clock, Kind::MemberList];
     world.run(120);
     assert_eq!(world.shown(), ["state-disk", "clock", "member-list"]);
-    assert_eq!(world.nas.told, ["+state-disk", "+clock", "+member-list"]);
+    assert_eq!(world.nas.told, ["+state-disk", "+clock"]);
     world.nas.alarms.drain(..2);
     world.nas.folder.problems.pop();
     world.run(20);
-    assert_eq!(world.nas.told[3..], ["-state-disk"], "an effect gets time to pass");
+    assert_eq!(world.nas.told[2..], ["-state-disk"], "an effect gets time to pass");
+}
+
+#[test]
+fn a_difference_of_clocks_is_the_problem_of_the_minority() {
+    let mut world = World::new();
+    let signed = |ms: u64| Text::first_of(&format!("at={}", ms / 1000));
+    let blamed =
+        |world: &World| Vec::from_iter(world.list().iter().map(|one| one.finding.key.device));
+    world.laptop.alarms = vec![Kind::Clock];
+    world.nas.tags = signed(world.now_ms - 17 * DAY_MS);
+    assert_eq!(blamed(&world), [LAPTOP], "two devices cannot tell");
+    world.others = vec![node(NodeId([2; 32]), NodeState::Alive, signed(world.now_ms - 600_000))];
+    assert_eq!(blamed(&world), [NAS]);
 }
 
 #[test]
