@@ -37,8 +37,9 @@ test("a folder that is missing on another device ends all green, can be muted, a
   await visit.tab("folders");
   await page.click(".folder .unmute");
   await page.waitForSelector('.folder .pill:text-is("1 problem")');
-  await page.click('.only-here summary:has-text("1 change only on this device for")');
-  assert.equal(await page.innerText(".only-here li"), "draft.txt");
+  // The only other copy is missing, so the lease is at risk, too.
+  await page.click('.only-here summary:has-text("2 changes only on this device, the oldest for")');
+  assert.deepEqual(await page.locator(".only-here li").allInnerTexts(), ["draft.txt", "and 1 more"]);
   await inspect(visit, "health-folder");
 
   renameSync(`${theirs} unmounted`, theirs);
