@@ -151,6 +151,12 @@ impl FolderFix {
     }
 }
 
+impl std::fmt::Display for FolderFix {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "to {}: {}", self.effect, self.command)
+    }
+}
+
 impl FolderNotice {
     fn info(kind: NoticeKind, text: String, fixes: Vec<FolderFix>) -> FolderNotice {
         FolderNotice { kind, problem: false, text, advice: None, fixes }
@@ -158,7 +164,7 @@ impl FolderNotice {
 
     /// The remedies in one line; empty if there are none.
     pub fn remedy(&self) -> String {
-        let fixes = self.fixes.iter().map(|fix| format!("to {}: {}", fix.effect, fix.command));
+        let fixes = self.fixes.iter().map(ToString::to_string);
         self.advice.iter().cloned().chain(fixes).collect::<Vec<_>>().join("; ")
     }
 }

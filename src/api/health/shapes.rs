@@ -117,7 +117,7 @@ impl Problem {
     /// The remedy and the fixes in one line.
     pub fn steps(&self) -> String {
         let remedy = Some(self.remedy.clone()).filter(|remedy| !remedy.is_empty());
-        let fixes = self.fixes.iter().map(|fix| format!("to {}: {}", fix.effect, fix.command));
+        let fixes = self.fixes.iter().map(ToString::to_string);
         Vec::from_iter(remedy.into_iter().chain(fixes)).join("; ")
     }
 

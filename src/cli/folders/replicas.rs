@@ -157,10 +157,7 @@ fn act(
 pub fn print_notices(folder: &Folder) {
     for notice in folder.notices.iter().filter(|notice| notice.kind == NoticeKind::Replica) {
         print_note(&notice.text);
-        notice
-            .fixes
-            .iter()
-            .for_each(|fix| print_note(&format!("  to {}: {}", fix.effect, fix.command)));
+        notice.fixes.iter().for_each(|fix| print_note(&format!("  {fix}")));
     }
 }
 
