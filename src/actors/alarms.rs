@@ -1,6 +1,6 @@
 //! Alarms: how the actors put their findings on the list of problems.
 //!
-//! The module that detects a problem raises an alarm, and clears the alarm when the problem is over.
+//! The module that detects a problem raises an alarm, and clears it when the problem is over.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

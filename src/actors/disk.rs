@@ -56,7 +56,7 @@ impl Disk {
         let why = why.and_then(|error| error.why_nothing_is_saved());
         match why {
             Some(why) => self.alarms.raise(Topic::StateDirectory, Kind::StateDisk, why),
-            // The alarm about letters would otherwise stay until the next letter, perhaps for hours.
+            // Otherwise the alarm about letters stays until the next letter, perhaps for hours.
             None if self.alarms.text(Topic::StateDirectory).is_some() => {
                 self.alarms.clear_kind(Kind::StateDisk);
             }

@@ -298,8 +298,8 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     })
 }
 
-/// Whether the daemon may take another port. Another node on this machine, such as the system service, may use the
-/// default one.
+/// Whether the daemon may take another port. Another node on this machine, such as the system
+/// service, may use the default one.
 fn picks_port(sources: &Sources, loaded: &Loaded) -> bool {
     loaded.origin("network.controller.listen.port") == Some("default")
         && sources.config_dir.is_none()

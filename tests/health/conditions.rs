@@ -18,7 +18,7 @@ use crate::folders::mounts::Disk;
 /// How many conditions are provoked at a time. They mostly wait.
 const JOBS: usize = 7;
 
-/// The kind, its severity, and a function that provokes it, calls [`Lab::check`] and ends its cause.
+/// The kind, its severity, and a function that provokes it, calls [`Lab::check`] and ends it.
 type Condition = (&'static str, &'static str, fn(&mut Lab));
 
 /// The slowest come first.

@@ -38,7 +38,7 @@ const MESSAGES_MAX: usize = 10_000;
 /// They are read again after this long at the latest.
 const MESSAGES_EVERY_MS: u64 = 3_600_000;
 
-/// The state of the network at one moment.
+/// A snapshot of the network.
 pub(in crate::api) struct Assessment {
     /// The registry's figures.
     pub registry: RegistryStatus,

@@ -1,4 +1,4 @@
-//! Something that is wrong at one moment.
+//! A problem in one snapshot.
 
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
@@ -41,7 +41,7 @@ pub enum Source {
     Report,
 }
 
-/// Something that is wrong at one moment.
+/// A problem in one snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// Its identity.

@@ -1,4 +1,4 @@
-//! Everything that is known to be wrong in the network at one moment, and what is not known.
+//! A snapshot of the problems in the network, and of what is unknown.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -167,7 +167,7 @@ impl Observation {
         all
     }
 
-    /// What every device sees by itself is news only from an online one, and if it is not seen here.
+    /// What every device sees by itself is news only from an online one, and if not seen here.
     fn is_news(&self, node: &NodeView, problem: &Reported) -> bool {
         let own = Key { kind: problem.kind, device: self.me, folder: problem.folder };
         let is_seen_here = || self.findings.iter().any(|finding| finding.key == own);

@@ -56,7 +56,7 @@ impl SecretKey {
         self.pair.public_key().as_ref().try_into().expect("an Ed25519 key has 32 bytes")
     }
 
-    /// The X25519 secret that only this key and the holder of another share; none if that is invalid.
+    /// The X25519 shared secret of this key and another; none if the other key is invalid.
     pub fn agree(&self, other: &PublicKey) -> Option<[u8; 32]> {
         let point = CompressedEdwardsY(*other).decompress().filter(|one| !one.is_small_order())?;
         Some(point.to_montgomery().mul_clamped(*self.exchange).0)

@@ -146,7 +146,7 @@ impl Entry {
         std::mem::replace(&mut self.memo, Memo { mute, ..Memo::default() }).told
     }
 
-    /// Another problem explains it. An effect outlasts its cause a little, so its time begins again.
+    /// Another problem explains it. An effect briefly outlasts its cause, so its time restarts.
     pub fn explained(&mut self) {
         self.memo.lasted_ms = 0;
         self.sight = Sight::Explained;
