@@ -293,6 +293,7 @@ fn what_has_a_better_way_is_not_used() {
         // These functions run on threads that only read folders, so sleeping delays nothing else.
         ("src/actors/folders/scans.rs", "thread::sleep("),
         ("src/store/folders/scanner/inspect.rs", "thread::sleep("),
+        ("src/store/folders/consistent.rs", "thread::sleep("),
         // It delays only its own folder, by 30 ms for each file that an unknown program has open.
         ("src/store/folders/applier/in_use.rs", "thread::sleep("),
         // File operations block anyway, and this wait is at most half a second.

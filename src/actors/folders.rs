@@ -327,7 +327,9 @@ impl Driver for FoldersDriver {
             Effect::CancelReplicaJob(number) => drop(actor.replica_jobs.remove(&number)),
             Effect::SaveShares(book) => actor.save_offers(book, ctx),
             Effect::Shared { job, result } => actor.shared(job, result),
-            Effect::Scan { folder, scan, scope } => actor.scan(folder, scan, scope, ctx),
+            Effect::Scan { folder, scan, scope, paced } => {
+                actor.scan(folder, scan, scope, paced, ctx)
+            }
             Effect::Reopen(folder) => actor.open(folder, ctx),
             Effect::Review { folder, removed } => actor.review(folder, removed, ctx),
             Effect::Tidy { folder, tidy } => actor.tidy(folder, tidy, ctx),

@@ -1,5 +1,6 @@
 //! Opens folders, and runs the scans that the core asks for.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::mpsc;
 use std::thread;
@@ -12,6 +13,7 @@ use super::super::messages::Tell;
 use super::super::send::to;
 use super::Folders;
 use crate::folders::event::Event;
+use crate::folders::index::FolderPath;
 use crate::folders::scan::Scope;
 use crate::folders::{FolderId, Folders as FoldersCore};
 use crate::store::folders::FolderStore;
@@ -116,6 +118,7 @@ impl Folders {
         folder: FolderId,
         scan: u64,
         scope: Scope,
+        paced: BTreeSet<FolderPath>,
         ctx: &mut Context<Self>,
     ) {
         let workers = match scope {
@@ -127,7 +130,7 @@ impl Folders {
         let writer: Recipient<Checkpoint> = to(&ctx.address());
         let call = move |store: &FolderStore| {
             let (mut paths, mut earlier) = (0, None);
-            let report = store.scan(&folder, scan, scope, |event| {
+            let report = store.scan(&folder, scan, scope, &paced, |event| {
                 if let Event::Found { found, .. } = &event {
                     paths += found.len();
                 }

@@ -142,7 +142,7 @@ fn state(row: &FolderRow) -> FolderState {
         FolderState::Held
     } else if row.scanned && row.wanted > 0 {
         FolderState::Syncing
-    } else if !row.scanned || row.scanning {
+    } else if !row.scanned || row.scanning || !row.busy.is_empty() {
         FolderState::Scanning
     } else if row.with.is_empty() {
         FolderState::Alone

@@ -1,5 +1,6 @@
 //! The events and effects of the core of folders.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -521,6 +522,8 @@ pub enum Effect {
         scan: u64,
         /// What to scan.
         scope: Scope,
+        /// Files that are not read if they have changed, but listed in [`ScanReport::paced`].
+        paced: BTreeSet<FolderPath>,
     },
     /// A stopped folder can run again: finish its interrupted changes and read its index. `Open` follows.
     Reopen(FolderId),

@@ -27,6 +27,7 @@ pub mod layout;
 mod link_budget;
 mod member;
 mod outbox;
+mod pacing;
 pub mod packed;
 mod peer;
 pub mod problem;
@@ -300,7 +301,7 @@ impl Folders {
                 if let Some(file) =
                     file.filter(|file| why == Reject::Changed && file.stamp.is_some())
                 {
-                    self.tell(file.folder, out, |folder, turn| folder.look(&file.path, turn));
+                    self.tell(file.folder, out, |folder, turn| folder.demand(&file.path, turn));
                 }
             }
             Event::ReplicaJobEnded { folder, replica, number, result } => {

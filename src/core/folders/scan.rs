@@ -77,7 +77,7 @@ pub struct Found {
 /// How sure it is that a file is damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Damage {
-    /// On this file system, a program can hide an edit by setting the date back.
+    /// An edit may leave no trace on this file system, or not all writers can be seen.
     Possible,
     /// Every write would have changed the stamp.
     Certain,
@@ -101,6 +101,8 @@ pub struct ScanReport {
     pub moving: Vec<Target>,
     /// Changed files that take long to hash. They get scans of their own, so that they delay nothing else.
     pub large: Vec<Target>,
+    /// Changed files that the scan was told not to read.
+    pub paced: Vec<Target>,
     /// Whether the whole folder must be scanned soon: the rules are changing, or a changed file has other names.
     pub rescan: bool,
     /// Files and directories that could not be read.

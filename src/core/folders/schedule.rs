@@ -1,11 +1,13 @@
 //! Decides when a folder is scanned, and which parts of it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::index::FolderPath;
+use super::pacing::{Budget, Pacing};
 use super::scan::{Notice, ScanReport, Scope, Target};
 use super::setbacks::Setbacks;
+use super::sqlite::database_of;
 use super::status::Polling;
 use crate::mesh::Time;
 
@@ -73,6 +75,7 @@ pub(super) struct Schedule {
     mapped_at: Time,
     pub polling: Option<Polling>,
     pub setbacks: Setbacks,
+    pub pacing: Pacing,
 }
 
 impl Schedule {
@@ -96,11 +99,16 @@ impl Schedule {
             mapped_at: now + MAPPED_EVERY,
             polling: None,
             setbacks: Setbacks::default(),
+            pacing: Pacing::new(Budget::MEMBERS),
         }
     }
 
     /// The system has reported a change.
     pub fn noticed(&mut self, path: FolderPath, notice: Notice, now: Time) {
+        self.pacing.changed(&path, notice.finished, now);
+        if let Some(database) = database_of(&path) {
+            self.pacing.changed(database, false, now);
+        }
         if !notice.finished {
             self.mapped_at = self.mapped_at.min(now + MAPPED_AFTER);
         }
@@ -119,6 +127,12 @@ impl Schedule {
         self.paths_at.get_or_insert(now + LOOK_AFTER);
     }
 
+    /// Scans a path soon, even if its versions are paced.
+    pub fn demand(&mut self, path: FolderPath, now: Time) {
+        self.pacing.release(&path, now);
+        self.look(path, now);
+    }
+
     /// Scans the whole folder soon.
     pub fn rescan(&mut self, now: Time) {
         self.full_needed = true;
@@ -129,6 +143,7 @@ impl Schedule {
     pub fn rescan_now(&mut self, verify: bool, now: Time) {
         self.full_needed = true;
         self.full_verifies |= verify;
+        self.pacing.release_all(now);
         self.full_at = now;
     }
 
@@ -183,6 +198,9 @@ impl Schedule {
     }
 
     fn next_paths(&mut self, now: Time) -> Option<Scope> {
+        for (path, notice) in self.pacing.take_due(now) {
+            self.resume(path, notice, now);
+        }
         if self.are_paths_running() {
             return None;
         }
@@ -209,6 +227,12 @@ impl Schedule {
             targets.push(Target { path, notice, force });
         }
         (!targets.is_empty()).then_some(Scope::Paths(targets))
+    }
+
+    /// Scans a file whose wait is over.
+    fn resume(&mut self, path: FolderPath, notice: Notice, now: Time) {
+        self.paths.entry(path).or_insert(notice).verify |= notice.verify;
+        self.paths_at = Some(now);
     }
 
     fn next_large(&mut self, now: Time) -> Option<Scope> {
@@ -241,6 +265,11 @@ impl Schedule {
         self.running
             .values()
             .any(|running| matches!(&running.scope, Scope::Large(target) if &*target.path == path))
+    }
+
+    /// When a scan that is under way began.
+    pub fn begun(&self, number: u64) -> Option<Time> {
+        self.running.get(&number).map(|running| running.begun)
     }
 
     pub fn is_running(&self, number: u64) -> bool {
@@ -276,6 +305,11 @@ impl Schedule {
             let known = before.get(&path).copied().unwrap_or(new);
             self.moving.entry(path).or_insert(known).notice = notice;
             self.moving_at.get_or_insert(now + MOVING_AFTER);
+        }
+        for Target { path, notice, .. } in report.paced {
+            if !self.pacing.defer(&path, notice) {
+                self.resume(path, notice, now);
+            }
         }
         for mut target in report.large {
             if let Some(moving) = before.get(&target.path).filter(|_| target.force) {
@@ -340,12 +374,10 @@ impl Schedule {
             || !self.moving.is_empty()
     }
 
-    /// Files that have been changing for too long to be published.
-    pub fn busy(&self, now: Time) -> impl Iterator<Item = &FolderPath> {
-        self.moving
-            .iter()
-            .filter(move |(_, moving)| now.since(moving.since) >= BUSY_AFTER)
-            .map(|(path, _)| path)
+    /// Files that have been changing for too long, or too often, to be published.
+    pub fn busy(&self, now: Time) -> BTreeSet<&FolderPath> {
+        let moving = self.moving.iter().filter(|(_, moving)| now.since(moving.since) >= BUSY_AFTER);
+        moving.map(|(path, _)| path).chain(self.pacing.waiting()).collect()
     }
 
     pub fn next_wake(&self) -> Option<Time> {
@@ -358,7 +390,7 @@ impl Schedule {
             .min()
             .filter(|_| !self.are_paths_running());
         let large = self.large_at.filter(|_| self.is_large_lane_free());
-        [full, paths, large].into_iter().flatten().min()
+        [full, paths, large, self.pacing.next_due()].into_iter().flatten().min()
     }
 }
 
@@ -449,6 +481,6 @@ mod tests {
             schedule.end(second, moving(), now);
         }
         assert_eq!(forced, [10, 20]);
-        assert_eq!(schedule.busy(Time::from_ms(25_000)).count(), 1);
+        assert_eq!(schedule.busy(Time::from_ms(25_000)).len(), 1);
     }
 }

@@ -1,8 +1,9 @@
 //! What must be known about SQLite's files to sync a database as one file (<https://www.sqlite.org/fileformat.html>).
 //!
-//! The state of a database is its main file, with the committed pages of its write-ahead log written over it. While its
-//! rollback journal is hot, the main file is in the middle of a transaction.
+//! The committed state of a database is its main file, with the pages of its write-ahead log or of
+//! its hot rollback journal written over it.
 
+pub mod journal;
 mod soundness;
 
 use std::collections::BTreeMap;
@@ -49,6 +50,19 @@ pub fn is_log(head: &[u8]) -> bool {
 /// Whether a file with this beginning is the journal of a transaction that has not ended.
 pub fn is_hot_journal(head: &[u8]) -> bool {
     head.starts_with(&JOURNAL_MAGIC)
+}
+
+/// Whether a file with this beginning may be an encrypted database, which begins with random bytes.
+pub fn may_be_encrypted(head: &[u8]) -> bool {
+    str::from_utf8(head).is_err_and(|error| error.error_len().is_some())
+}
+
+/// Whether SQLite can have written a file with this name and beginning. Encryption leaves the
+/// headers of these files as they are.
+pub fn may_be_companion(name: &str, head: &[u8]) -> bool {
+    const INDEX_VERSION: u32 = 3_007_000;
+    let is_index = name.ends_with(LOG_INDEX) && head.starts_with(&INDEX_VERSION.to_ne_bytes());
+    is_index || is_log(head) || is_hot_journal(head) || head.iter().take(12).all(|byte| *byte == 0)
 }
 
 /// Reads a write-ahead log, one frame after the other.

@@ -5,9 +5,10 @@ use std::io::{self, ErrorKind};
 
 use super::stamp::stamp;
 use crate::folders::index::{Stamp, fnv1a};
+use crate::folders::sqlite::journal::{Rollback, rollback};
 use crate::folders::sqlite::{
     HEAD_BYTES, JOURNAL, LOG, LOG_INDEX, Log, database_of, is_database, is_hot_journal, is_log,
-    may_be_database,
+    may_be_companion, may_be_database, may_be_encrypted,
 };
 use crate::os::{Dir, File, FileType, Meta, unless_gone};
 use crate::pieces::names::real;
@@ -23,8 +24,32 @@ pub(super) struct Database<'a> {
     pub name: &'a [u8],
 }
 
+/// A companion with committed pages that the main file may lack: a log or a hot journal.
+pub(super) struct Overlay {
+    pub meta: Meta,
+    /// It changes before SQLite overwrites any of those pages.
+    pub header: Vec<u8>,
+}
+
+impl Overlay {
+    /// Whether a transaction has begun to change the database, and has not ended.
+    pub fn is_journal(&self) -> bool {
+        is_hot_journal(&self.header)
+    }
+}
+
+/// The result of [`Database::write_overlay_to`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Written {
+    Pages,
+    /// The log has no commit.
+    Nothing,
+    /// Only SQLite can tell what the journal means.
+    Unclear,
+}
+
 /// The metadata of a regular file. A name may be too long to have a companion.
-fn regular(dir: &Dir, name: &[u8]) -> io::Result<Option<Meta>> {
+pub(super) fn regular(dir: &Dir, name: &[u8]) -> io::Result<Option<Meta>> {
     match dir.stat(name) {
         Err(error) if error.kind() == ErrorKind::InvalidFilename => Ok(None),
         meta => Ok(unless_gone(meta)?.filter(|meta| meta.kind == FileType::File)),
@@ -57,8 +82,15 @@ pub(super) fn is_companion(dir: &Dir, path: &str) -> io::Result<bool> {
             let own = head(dir, &real(name))?.unwrap_or_default();
             Ok(own.iter().take(8).all(|byte| *byte == 0))
         }
-        Some(meta) => Database { dir, name: &database }.is_one(&meta),
-        None => Ok(false),
+        Some(meta) if may_be_database(meta.bytes) => {
+            let database = Database { dir, name: &database };
+            let main = database.head_of("")?;
+            Ok(is_database(&main)
+                || database.has_pages_elsewhere()?
+                || may_be_encrypted(&main)
+                    && head(dir, &real(name))?.is_some_and(|own| may_be_companion(name, &own)))
+        }
+        _ => Ok(false),
     }
 }
 
@@ -73,9 +105,18 @@ impl Database<'_> {
 
     /// Whether the file with this metadata is a database. An encrypted one is recognised only by its companions.
     pub fn is_one(self, meta: &Meta) -> io::Result<bool> {
-        Ok(meta.kind == FileType::File
-            && may_be_database(meta.bytes)
-            && (is_database(&self.head_of("")?) || self.has_pages_elsewhere()?))
+        if meta.kind != FileType::File || !may_be_database(meta.bytes) {
+            return Ok(false);
+        }
+        let main = self.head_of("")?;
+        for ending in COMPANIONS.into_iter().filter(|_| may_be_encrypted(&main)) {
+            if head(self.dir, &self.companion(ending))?
+                .is_some_and(|own| may_be_companion(ending, &own))
+            {
+                return Ok(true);
+            }
+        }
+        Ok(is_database(&main) || self.has_pages_elsewhere()?)
     }
 
     /// Whether SQLite would change a file of this name when it opens it.
@@ -84,58 +125,77 @@ impl Database<'_> {
             || holds_pages(self.dir, &self.companion(JOURNAL))?)
     }
 
-    /// The metadata of the log of the file with this metadata, unless it has none or an empty one.
-    pub fn log(self, meta: &Meta) -> io::Result<Option<Meta>> {
+    /// The log or hot journal of the file with this metadata.
+    pub fn overlay(self, meta: &Meta) -> io::Result<Option<Overlay>> {
         if meta.kind != FileType::File || !may_be_database(meta.bytes) {
             return Ok(None);
         }
-        let log = regular(self.dir, &self.companion(LOG))?.filter(|log| log.bytes > 0);
-        Ok(if log.is_some() && is_log(&self.head_of(LOG)?) { log } else { None })
+        for ending in [JOURNAL, LOG] {
+            if let Some(meta) =
+                regular(self.dir, &self.companion(ending))?.filter(|meta| meta.bytes > 0)
+            {
+                let header = self.head_of(ending)?;
+                if ending == LOG && is_log(&header) || ending == JOURNAL && is_hot_journal(&header)
+                {
+                    return Ok(Some(Overlay { meta, header }));
+                }
+            }
+        }
+        Ok(None)
     }
 
-    /// The stamp of any file. That of a database also changes with its log.
+    /// The stamp of any file. That of a database also changes with its overlay.
     pub fn stamp(self, meta: &Meta) -> io::Result<Stamp> {
-        Ok(stamp_with_log(meta, self.log(meta)?.as_ref()))
+        Ok(stamp_with(meta, self.overlay(meta)?.as_ref()))
     }
 
-    /// Whether a transaction has begun to change the file with this metadata, and has not ended.
-    pub fn is_torn(self, meta: &Meta) -> io::Result<bool> {
-        Ok(may_be_database(meta.bytes) && is_hot_journal(&self.head_of(JOURNAL)?))
-    }
-
-    /// The header of the log. It changes before SQLite overwrites any committed page in the log.
-    pub fn log_header(self) -> io::Result<Vec<u8>> {
-        self.head_of(LOG)
-    }
-
-    /// Writes the committed pages of the log into the database or a copy of it. Returns whether there are any.
-    pub fn write_log_to(self, database: &File) -> io::Result<bool> {
+    /// Gives the database, or a copy of it, its committed state.
+    pub fn write_overlay_to(self, overlay: &Overlay, database: &File) -> io::Result<Written> {
+        if overlay.is_journal() {
+            let file = self.dir.open_file(&self.companion(JOURNAL))?;
+            let read = rollback(file.meta()?.bytes, |buffer, at| file.read_at(buffer, at))?;
+            let Some(Rollback { page_bytes, database_bytes, pages }) = read else {
+                return Ok(Written::Unclear);
+            };
+            return write_pages(&file, pages, page_bytes, database, database_bytes);
+        }
         let file = self.dir.open_file(&self.companion(LOG))?;
-        let Some(mut log) = Log::new(&file.read_at_most(HEAD_BYTES)?) else { return Ok(false) };
-        let (end, mut frame) = (file.meta()?.bytes, vec![0; log.next_frame().1]);
+        let Some(mut log) = Log::new(&overlay.header) else { return Ok(Written::Nothing) };
+        let end = file.meta()?.bytes;
+        let mut frame = vec![0; log.next_frame().1];
         while log.next_frame().0 + frame.len() as u64 <= end {
             file.read_at(&mut frame, log.next_frame().0)?;
             if !log.push(&frame) {
                 break;
             }
         }
-        let Some(bytes) = log.database_bytes() else { return Ok(false) };
-        // SQLite takes the same for corruption, apart from one page that it never writes.
-        if bytes > database.meta()?.bytes + end + (1 << 16) {
-            return Err(io::Error::other("its write-ahead log is corrupt"));
-        }
-        let page = &mut frame[..log.page_bytes()];
-        for (from, to) in log.committed() {
-            file.read_at(page, from)?;
-            database.write_at(page, to)?;
-        }
-        database.set_len(bytes).map(|()| true)
+        let Some(bytes) = log.database_bytes() else { return Ok(Written::Nothing) };
+        write_pages(&file, log.committed(), log.page_bytes(), database, bytes)
     }
 }
 
-/// [`Database::stamp`], given the result of [`Database::log`].
-pub(super) fn stamp_with_log(meta: &Meta, log: Option<&Meta>) -> Stamp {
-    let both =
-        |log: &Meta| [stamp(meta), stamp(log)].into_iter().flat_map(|one| one.0.to_be_bytes());
-    log.map_or_else(|| stamp(meta), |log| Stamp(fnv1a(both(log))))
+/// Copies pages, given by their offsets in both files, and sets the length of the database.
+fn write_pages(
+    overlay: &File,
+    pages: impl IntoIterator<Item = (u64, u64)>,
+    page_bytes: usize,
+    database: &File,
+    bytes: u64,
+) -> io::Result<Written> {
+    // SQLite takes the same for corruption, apart from one page that it never writes.
+    if bytes > database.meta()?.bytes + overlay.meta()?.bytes + (1 << 16) {
+        return Err(io::Error::other("its write-ahead log or journal is corrupt"));
+    }
+    let mut page = vec![0; page_bytes];
+    for (from, to) in pages {
+        overlay.read_at(&mut page, from)?;
+        database.write_at(&page, to)?;
+    }
+    database.set_len(bytes).map(|()| Written::Pages)
+}
+
+/// [`Database::stamp`], given the result of [`Database::overlay`].
+pub(super) fn stamp_with(meta: &Meta, overlay: Option<&Overlay>) -> Stamp {
+    let Some(overlay) = overlay else { return stamp(meta) };
+    Stamp(fnv1a([meta, &overlay.meta].into_iter().flat_map(|one| stamp(one).0.to_be_bytes())))
 }

@@ -16,6 +16,8 @@ mod accept;
 mod admin;
 mod applier;
 mod conflicts;
+mod consistent;
+mod created;
 mod database;
 mod delta;
 mod guard;
@@ -36,7 +38,7 @@ mod stamp;
 mod tables;
 mod vanished;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -265,6 +267,7 @@ impl FolderStore {
         id: &FolderId,
         number: u64,
         scope: Scope,
+        paced: &BTreeSet<FolderPath>,
         mut send: impl FnMut(Event),
     ) -> Result<ScanReport, Stop> {
         let site = self.site(id).ok_or(Stop::RootMissing)?;
@@ -273,7 +276,7 @@ impl FolderStore {
             site.inspect()?;
             return Err(Stop::Disk("interrupted changes cannot be finished".to_owned()));
         }
-        Scanner::run(&site, number, scope, &mut send)
+        Scanner::run(&site, number, scope, paced, &mut send)
     }
 
     /// Drops the doubts about a folder, unless its conditions have changed since `epoch`.

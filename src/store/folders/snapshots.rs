@@ -10,25 +10,27 @@ use std::time::{Duration, Instant};
 
 use data_encoding::HEXLOWER;
 
+use super::consistent::Original;
 use super::hash;
 use super::partial::{Hash, partial_name};
 use super::site::{Site, locked};
 use super::sources;
 use super::stamp::{age, unsettled};
 use super::tables::Source;
+use crate::backoff;
 use crate::folders::entry::Content;
 use crate::folders::index::FolderPath;
 use crate::os::{File, unless_gone};
 use crate::text::size;
 
 /// The directory in `.kith`. A snapshot is named after the hash of its content.
-const SNAPSHOTS: &str = "snapshots";
+pub(super) const SNAPSHOTS: &str = "snapshots";
 /// The shortest time between two snapshots of a file.
 const REST_MIN: Duration = Duration::from_secs(5);
-/// The snapshots of a file write at most this many bytes a second, to spare the disk.
-const BYTES_A_SECOND: u64 = 1 << 20;
-/// An attempt that fails, because the file has changed, is followed by this part of the usual rest.
-const FAILED_PART: u32 = 5;
+/// Attempts that fail write at most this many bytes a second, once the first few have failed.
+const FAILED_BYTES_A_SECOND: u64 = 192 << 10;
+/// The wait after the first failure. It doubles with each further one.
+const RETRY_FIRST: Duration = Duration::from_secs(1);
 /// A snapshot counts as being read for this long after each request.
 const READ_FOR: Duration = Duration::from_secs(3);
 /// A snapshot that nothing needs is left alone for this long, because its row may not be saved yet.
@@ -41,9 +43,18 @@ const BUSY_MAX: usize = 4_096;
 /// What is known about the snapshots of a folder.
 #[derive(Debug, Default)]
 pub(super) struct SnapshotState {
-    /// The files that need snapshots, and the earliest time for the next one.
-    busy: Mutex<BTreeMap<FolderPath, Instant>>,
+    /// The files that need snapshots.
+    busy: Mutex<BTreeMap<FolderPath, Busy>>,
     stored: Mutex<BTreeSet<Hash>>,
+}
+
+#[derive(Debug)]
+struct Busy {
+    /// The earliest time for the next snapshot.
+    until: Instant,
+    /// The same while the file keeps changing, after `failures` attempts in a row.
+    retry_at: Instant,
+    failures: u32,
 }
 
 /// The snapshots of a folder.
@@ -60,15 +71,30 @@ impl Snapshots<'_> {
         let mut busy = locked(&self.0.snapshots.busy);
         if busy.len() < BUSY_MAX || busy.contains_key(path) {
             let until = Instant::now() + rest;
-            busy.entry(path.clone())
-                .and_modify(|known| *known = until.max(*known))
-                .or_insert(until);
+            let new = Busy { until, retry_at: until, failures: 0 };
+            let known = busy.entry(path.clone()).or_insert(new);
+            known.until = known.until.max(until);
+        }
+    }
+
+    /// Whether attempts at a snapshot have failed too recently for another.
+    pub fn is_failing(self, path: &str) -> bool {
+        let busy = locked(&self.0.snapshots.busy);
+        busy.get(path).is_some_and(|busy| busy.failures > 0 && Instant::now() < busy.retry_at)
+    }
+
+    fn count_failure(self, path: &FolderPath, bytes: u64) {
+        self.rest(path, RETRY_FIRST);
+        if let Some(busy) = locked(&self.0.snapshots.busy).get_mut(path) {
+            let longest = Duration::from_secs(bytes / FAILED_BYTES_A_SECOND);
+            busy.retry_at = Instant::now() + backoff::after(RETRY_FIRST, busy.failures, longest);
+            busy.failures = busy.failures.saturating_add(1);
         }
     }
 
     /// Whether the next snapshot of a file has to wait; none if the file is not known to be busy.
     pub fn is_resting(self, path: &str) -> Option<bool> {
-        locked(&self.0.snapshots.busy).get(path).map(|until| Instant::now() < *until)
+        locked(&self.0.snapshots.busy).get(path).map(|busy| Instant::now() < busy.until)
     }
 
     /// A file is no longer busy.
@@ -94,17 +120,13 @@ impl Snapshots<'_> {
         Ok(file)
     }
 
-    /// Copies a file. `finish` may complete the copy, and tells whether it has a state that the file really had. Returns
-    /// its content and piece list if so.
+    /// Copies a file. Returns the content and the piece list of the copy, if it is consistent.
     pub fn take(
         self,
         path: &FolderPath,
-        file: &File,
-        finish: impl FnOnce(&File) -> io::Result<bool>,
+        original: &Original,
     ) -> io::Result<Option<(Content, Vec<u8>)>> {
-        let meta = file.meta()?;
-        let rest =
-            REST_MIN.max(Duration::from_secs(meta.allocated.min(meta.bytes) / BYTES_A_SECOND));
+        let meta = original.file.meta()?;
         let dir = self.0.open_own(SNAPSHOTS, true)?;
         let shortfall = dir.space()?.shortfall(meta.allocated);
         if shortfall > 0 {
@@ -115,12 +137,9 @@ impl Snapshots<'_> {
         let unfinished = partial_name(path);
         unless_gone(dir.remove_file(&unfinished))?;
         let copy = dir.create_file(&unfinished)?;
-        self.rest(path, rest / FAILED_PART);
+        self.rest(path, RETRY_FIRST);
         let taken = (|| {
-            if !file.reflink_to(&copy)? {
-                file.copy_unsynced_to(&copy)?;
-            }
-            if !finish(&copy)? {
+            if !original.copy_to(&copy)? {
                 return Ok(None);
             }
             copy.sync()?;
@@ -129,6 +148,7 @@ impl Snapshots<'_> {
         })();
         drop(copy);
         let Ok(Some((content, list, inode))) = taken else {
+            self.count_failure(path, meta.bytes);
             unless_gone(dir.remove_file(&unfinished))?;
             return taken.map(|_| None);
         };
@@ -140,7 +160,8 @@ impl Snapshots<'_> {
         unless_gone(dir.remove_file(&name))?;
         dir.rename(&unfinished, &dir, &name)?;
         locked(&self.0.snapshots.stored).insert(content.hash);
-        self.rest(path, rest);
+        self.forget(path);
+        self.rest(path, REST_MIN);
         Ok(Some((content, list)))
     }
 
@@ -156,7 +177,8 @@ impl Snapshots<'_> {
     /// Finds the snapshots of an earlier run, and removes those that no file needs. Returns whether one can be removed soon.
     pub fn tidy(self) -> io::Result<bool> {
         let site = self.0;
-        locked(&site.snapshots.busy).retain(|_, until| until.elapsed() < KEPT);
+        locked(&site.snapshots.busy)
+            .retain(|_, busy| busy.until.max(busy.retry_at).elapsed() < KEPT);
         let Some(dir) = unless_gone(site.open_own(SNAPSHOTS, false))? else { return Ok(false) };
         let mut has_spare = false;
         for name in dir.list()? {

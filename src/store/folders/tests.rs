@@ -122,11 +122,12 @@ impl Bench {
     fn try_scan(&self, scope: Scope) -> Result<(Vec<Found>, Arc<Conditions>, ScanReport), Stop> {
         let mut all = Vec::new();
         let mut last = Arc::default();
-        let report = self.store.scan(&self.id, 1, scope, |event| match event {
-            Event::Found { found, .. } => all.extend(found),
-            Event::Conditions { conditions, .. } => last = conditions,
-            other => panic!("{other:?}"),
-        })?;
+        let report =
+            self.store.scan(&self.id, 1, scope, &Default::default(), |event| match event {
+                Event::Found { found, .. } => all.extend(found),
+                Event::Conditions { conditions, .. } => last = conditions,
+                other => panic!("{other:?}"),
+            })?;
         Ok((all, last, report))
     }
 

@@ -69,7 +69,9 @@ impl Released {
             }
             other => panic!("{other:?}"),
         };
-        self.store.scan(&KEY.id(), 1, Scope::Full { verify: false }, note).unwrap();
+        self.store
+            .scan(&KEY.id(), 1, Scope::Full { verify: false }, &Default::default(), note)
+            .unwrap();
         (files, holds)
     }
 }

@@ -50,6 +50,9 @@ impl Folder {
         turn: &mut Turn,
     ) {
         self.await_members(Urgency::Job, turn);
+        if options.is_some() {
+            self.schedule.pacing.release_all(turn.now);
+        }
         self.restores.begin(number, path, options, turn.now);
     }
 

@@ -476,7 +476,7 @@ impl Folder {
             }
             Obstacle::Changed => {
                 beside.iter().for_each(|beside| self.look(beside, turn));
-                self.look(path, turn);
+                self.demand(path, turn);
                 self.fail(path, "the local file keeps changing, or cannot be read", true, turn);
             }
             Obstacle::Failed(why) => {

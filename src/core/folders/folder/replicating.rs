@@ -40,7 +40,7 @@ impl Folder {
                 self.restores.restart_gathering(turn.now);
             }
             Errand::Withdraw(path) => self.withdraw(&path, &replica, turn),
-            Errand::Look(path) => self.look(&path, turn),
+            Errand::Look(path) => self.demand(&path, turn),
             Errand::Writer(id) => self.writer_named(id, turn),
             Errand::Heard(id, record) => _ = self.state.members.insert(id, record),
         }

@@ -1,5 +1,6 @@
 //! Runs the scans of a folder, and follows the conditions that they report.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use crate::folders::index::{FolderPath, Row, Seen, Stamp, is_within};
 use crate::folders::problem::FolderProblem;
 use crate::folders::scan::{Conditions, Damage, Found, Notice, ScanReport, Scope};
 use crate::folders::status::{Hold, HoldReason, Stop};
+use crate::mesh::Time;
 use crate::mesh::low_power::PowerMode;
 
 /// How often a stopped folder, or a missing file system, is checked.
@@ -54,6 +56,17 @@ impl Folder {
         self.schedule.look(path.clone(), turn.now);
     }
 
+    /// Scans a file soon even if it is paced, because its published version cannot be used any more.
+    pub fn demand(&mut self, path: &FolderPath, turn: &Turn) {
+        self.schedule.demand(path.clone(), turn.now);
+    }
+
+    /// The files that a scan must not read now. A doubt ends only when all files are read.
+    fn paced(&self, now: Time) -> BTreeSet<FolderPath> {
+        let held = self.schedule.pacing.held(now);
+        held.filter(|path| !self.is_doubted(path)).cloned().collect()
+    }
+
     pub(super) fn scan_for(&mut self, job: u64, command: Command, turn: &mut Turn) {
         self.schedule.rescan_now(command == Command::Rescan { verify: true }, turn.now);
         self.after_scan.push(AfterScan { job, command, scan: None });
@@ -65,7 +78,12 @@ impl Folder {
         if let Phase::Stopped { probe_at, .. } = &mut self.phase
             && probe_at.take_if(|at| *at <= turn.now).is_some()
         {
-            turn.out.push(Effect::Scan { folder, scan: PROBE, scope: Scope::Probe });
+            turn.out.push(Effect::Scan {
+                folder,
+                scan: PROBE,
+                scope: Scope::Probe,
+                paced: BTreeSet::new(),
+            });
         }
         while self.view().is_active()
             && let Some(scope) = self.schedule.begin(*turn.numbers + 1, turn.now)
@@ -76,15 +94,35 @@ impl Folder {
                     after.scan.get_or_insert(scan);
                 }
             }
-            turn.out.push(Effect::Scan { folder, scan, scope });
+            turn.out.push(Effect::Scan { folder, scan, scope, paced: self.paced(turn.now) });
         }
     }
 
     /// A scan reports what is at some paths.
     pub fn found_all(&mut self, scan: u64, found: Vec<Found>, turn: &mut Turn) {
-        if self.schedule.is_running(scan) {
-            self.count_local_changes(&found, turn);
-            found.into_iter().for_each(|found| self.found(found, turn));
+        let Some(begun) = self.schedule.begun(scan) else { return };
+        self.count_local_changes(&found, turn);
+        for found in found {
+            self.count_version(&found, begun, turn.now);
+            self.found(found, turn);
+        }
+    }
+
+    /// Counts a finding for the pacing, if the index is going to take it as an edit.
+    fn count_version(&mut self, found: &Found, read_at: Time, now: Time) {
+        let Found { path, known, .. } = found;
+        let Some((seen, stamp)) = &found.now else { return self.schedule.pacing.end_wait(path) };
+        if known.is_none_or(|known| known == *stamp) || self.wants.is_applying(path) {
+            return;
+        }
+        let is_edit = |row: Row| row.stamp == *known && !row.kind().is_like(&seen.kind);
+        if let Some(content) = seen.kind.content()
+            && self.index.get(path).is_some_and(is_edit)
+        {
+            self.schedule.pacing.end_wait(path);
+            if self.schedule.pacing.count(path, content, read_at) {
+                self.replicas.release(path, now);
+            }
         }
     }
 
@@ -300,7 +338,7 @@ impl Folder {
         };
         let (scan, scope) = (turn.next_number(), Scope::Scrub(paths));
         self.schedule.add(scan, scope.clone(), turn.now);
-        turn.out.push(Effect::Scan { folder: self.id, scan, scope });
+        turn.out.push(Effect::Scan { folder: self.id, scan, scope, paced: self.paced(turn.now) });
     }
 
     /// Handles a path that differs from its row, if it is or stays damaged. Returns whether it does.

@@ -62,7 +62,13 @@ impl Folder {
             uncopyable: self.schedule.setbacks.uncopyable(),
             stalled: false,
             troubles: troubles.map(|(path, why)| (path.to_string(), why.to_owned())).collect(),
-            busy: self.schedule.busy(now).take(PATHS_SHOWN).map(ToString::to_string).collect(),
+            busy: self
+                .schedule
+                .busy(now)
+                .into_iter()
+                .take(PATHS_SHOWN)
+                .map(ToString::to_string)
+                .collect(),
             local: if self.receive_only || !holds.is_empty() {
                 self.local_changes()
             } else {

@@ -239,7 +239,12 @@ impl Applier<'_> {
                 let old_name = temporary_name(planned.number, Role::Old, local);
                 place.dir.rename(name, dir, &old_name)?;
                 self.root.unlist(place, name);
-                displaced = Some(old_name);
+                displaced = Some(old_name.clone());
+                if lease.is_some_and(|lease| lease.is_contested()) {
+                    dir.rename(&old_name, &place.dir, name)?;
+                    displaced = None;
+                    return Err(Failure::in_use());
+                }
             }
             match change.row.kind() {
                 Kind::Deleted => Ok(()),

@@ -91,7 +91,7 @@ fn companions(site: &Site, place: &Place, path: &str, meta: &Meta) -> io::Result
     }
     let name = real(split(path).1);
     if !all.is_empty()
-        && (Database { dir: &place.dir, name: &name }).log(meta)?.is_some()
+        && (Database { dir: &place.dir, name: &name }).overlay(meta)?.is_some()
         && let Some(indexed) = entry_of(site, path)?.and_then(|entry| entry.kind.content())
         && hash::content(&place.dir.open_file(&name)?, meta.bytes)?.0 != indexed
     {

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
-use super::super::database::{COMPANIONS, Database, is_companion};
+use super::super::database::{COMPANIONS, Database, Written, is_companion, regular};
 use super::super::history::History;
 use super::super::root::{Place, Root};
 use super::super::site::Site;
@@ -35,7 +35,7 @@ pub(super) struct Outgoing {
     file: File,
     /// A reader of a database would combine the old file with the log of the new one.
     tolerate: Tolerate,
-    has_log: bool,
+    has_overlay: bool,
 }
 
 impl Outgoing {
@@ -50,11 +50,45 @@ impl Outgoing {
             file => file?,
         };
         let tolerate = if database.is_one(meta)? { Tolerate::Nobody } else { Tolerate::Readers };
-        Ok(Some(Outgoing { file, tolerate, has_log: database.log(meta)?.is_some() }))
+        Ok(Some(Outgoing { file, tolerate, has_overlay: database.overlay(meta)?.is_some() }))
     }
 
     pub fn is_database(&self) -> bool {
         self.tolerate == Tolerate::Nobody
+    }
+
+    /// Gives a database its committed state, and removes its companions. No program may use it.
+    /// Returns its metadata afterwards.
+    pub fn absorb_companions(&self, database: Database, path: &str) -> Result<Meta, Failure> {
+        let meta = self.file.meta()?;
+        if !self.is_database() {
+            return Ok(meta);
+        }
+        let mut companions = Vec::new();
+        for ending in COMPANIONS {
+            let name = database.companion(ending);
+            if regular(database.dir, &name)?.is_some()
+                && is_companion(database.dir, &format!("{path}{ending}"))?
+            {
+                companions.push(name);
+            }
+        }
+        let overlay = database.overlay(&meta)?;
+        if let Some(overlay) = &overlay {
+            // This is what SQLite does. If it is interrupted, the overlay is still there.
+            if database.write_overlay_to(overlay, &self.file)? == Written::Unclear {
+                return Err(Failure::Refused(
+                    "a transaction in it was interrupted; open it in its program once",
+                ));
+            }
+            self.file.sync()?;
+        }
+        companions.iter().try_for_each(|name| database.dir.remove_file(name))?;
+        if overlay.is_some() {
+            // After a loss of power, it must not be beside another database.
+            database.dir.sync()?;
+        }
+        Ok(self.file.meta()?)
     }
 
     /// Fails unless a corrupt database may take its place. It must be whole without its companions.
@@ -131,30 +165,7 @@ impl Applier<'_> {
         if Some(database.stamp(&meta)?) != change.known {
             return Err(Failure::Changed);
         }
-        if outgoing.tolerate == Tolerate::Readers {
-            return Ok(meta);
-        }
-        if database.is_torn(&meta)? {
-            return Err(Failure::Refused(
-                "a transaction in it was interrupted; open it in its program once",
-            ));
-        }
-        if outgoing.has_log {
-            // This is what SQLite does. If it is interrupted, the log is still there.
-            database.write_log_to(&outgoing.file)?;
-            outgoing.file.sync()?;
-        }
-        for ending in COMPANIONS {
-            let companion = database.companion(ending);
-            if place.dir.stat(&companion).is_ok_and(|meta| meta.is_file()) {
-                place.dir.remove_file(&companion)?;
-            }
-        }
-        if outgoing.has_log {
-            // After a loss of power, the log must not be beside the new database.
-            place.dir.sync()?;
-        }
-        Ok(outgoing.file.meta()?)
+        outgoing.absorb_companions(database, &change.path)
     }
 
     /// Opens the old file of a change. A database with a log is opened for writing, so that it can take the log's pages.
@@ -165,7 +176,7 @@ impl Applier<'_> {
         meta: &Meta,
     ) -> Result<Option<Outgoing>, Failure> {
         match Outgoing::open(place, name, meta)? {
-            Some(outgoing) if outgoing.has_log => {
+            Some(outgoing) if outgoing.has_overlay => {
                 // Closing a file that was open for writing causes a notice, which would repeat a failed attempt at once.
                 self.programs.keep_out(self.site, (place, &change.path), &outgoing)?;
                 Ok(Some(Outgoing { file: place.dir.open_writable(name)?, ..outgoing }))

@@ -1,7 +1,7 @@
 //! Finds out what is at paths of a folder. Changed files are hashed, several at the same time.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -9,17 +9,19 @@ use std::thread;
 use std::time::Duration;
 
 use super::super::applier::foreign;
-use super::super::database::{Database, is_companion, stamp_with_log};
+use super::super::consistent::Original;
+use super::super::database::{Database, Overlay, is_companion, stamp_with};
 use super::super::hash::{self, Piece, PieceHasher};
 use super::super::root::{NO_LINKS, Place, Root};
 use super::super::site::locked;
 use super::super::snapshots::Snapshots;
 use super::super::stamp::{CLOCK_STEP, age, provisional, stamp, unrounded, unsettled};
 use crate::folders::entry::{Content, Kind};
-use crate::folders::index::{Row, Seen, Stamp};
+use crate::folders::index::{FolderPath, Row, Seen, Stamp};
 use crate::folders::layout::FILE_BYTES_MAX;
 use crate::folders::scan::{Damage, Found, Notice, Target};
-use crate::folders::sqlite::database_of;
+use crate::folders::sqlite::{database_of, may_be_database};
+use crate::os::lease::{Lease, Tolerate, Use, has_locks};
 use crate::os::{CAPABILITIES, File, FileType, Meta, is_gone, processes, unless_gone};
 use crate::pieces::names::real;
 use crate::pieces::sha256::Method;
@@ -33,8 +35,8 @@ const LARGE: u64 = 64 << 20;
 /// A bulky file counts as being written to for this long after its last change, unless the system reports that it was
 /// closed.
 const RESTS_AFTER: Duration = Duration::from_secs(2);
-/// While a program closes a bulky file again and again, at most this many bytes of the file are hashed in a second.
-const HASHED_A_SECOND: u64 = 50 << 20;
+/// For this long after a write through a memory map, the next one may leave the stamp as it is.
+const DIRTY_FOR: Duration = Duration::from_secs(60);
 /// An emptied file counts as being written to for this long. Most programs empty a file before they write its new
 /// content.
 const EMPTY_AFTER: Duration = Duration::from_secs(1);
@@ -52,6 +54,8 @@ pub(super) enum Outcome {
     Moving,
     /// The file is a database of which no consistent copy can be taken now.
     Torn,
+    /// The file has changed, but is not read yet.
+    Paced,
     /// The file takes long to hash.
     Large,
     /// The path belongs to a database, and has to leave the index.
@@ -67,8 +71,9 @@ struct State<'a> {
     place: Arc<Place>,
     name: Cow<'a, [u8]>,
     meta: Meta,
-    /// The metadata of the log, if this is a database that has one.
-    log: Option<Meta>,
+    overlay: Option<Overlay>,
+    /// Whether a program has the file open for writing; none if that is unknown.
+    has_writer: Option<bool>,
 }
 
 impl State<'_> {
@@ -77,7 +82,16 @@ impl State<'_> {
     }
 
     fn stamp(&self) -> Stamp {
-        stamp_with_log(&self.meta, self.log.as_ref())
+        stamp_with(&self.meta, self.overlay.as_ref())
+    }
+
+    /// The metadata of the file and of its overlay.
+    fn metas(&self) -> impl Iterator<Item = &Meta> {
+        self.overlay.iter().map(|overlay| &overlay.meta).chain([&self.meta])
+    }
+
+    fn modified_ns(&self) -> i64 {
+        self.metas().map(Meta::modified_ns).fold(i64::MIN, i64::max)
     }
 
     fn known_content(&self) -> Option<Content> {
@@ -105,6 +119,7 @@ pub(super) struct Inspector<'a> {
     pub root: &'a Root<'a>,
     /// The contents of missing files by their stamps. Renaming a directory leaves the stamps of its files as they are.
     pub moved: &'a BTreeMap<Stamp, Content>,
+    pub paced: &'a BTreeSet<FolderPath>,
     pub defers_large: bool,
     /// Whether files with an unchanged stamp are hashed, to find damage.
     pub audits: bool,
@@ -195,8 +210,8 @@ impl Inspector<'_> {
             return Ok(Step::Done(Outcome::Unreported));
         }
         let name = real(split(path).1);
-        let log = Database { dir: &place.dir, name: &name }.log(&meta)?;
-        let state = State { target, row, place, name, meta, log };
+        let overlay = Database { dir: &place.dir, name: &name }.overlay(&meta)?;
+        let state = State { target, row, place, name, meta, overlay, has_writer: None };
         if let Some(row) = state.row.as_ref().filter(|row| self.is_as_indexed(&state, row)) {
             let found = Found {
                 path: target.path.clone(),
@@ -236,7 +251,7 @@ impl Inspector<'_> {
 
     /// Whether a path need not be read.
     fn is_as_indexed(&self, state: &State, row: &Row) -> bool {
-        let is_trusted = match state.log {
+        let is_trusted = match state.overlay {
             Some(_) => {
                 row.kind().content().is_some_and(|content| Snapshots(self.root.site).has(content))
             }
@@ -277,7 +292,7 @@ impl Inspector<'_> {
         Outcome::Unreported
     }
 
-    fn open_changed<'t>(&self, state: State<'t>) -> io::Result<Step<'t>> {
+    fn open_changed<'t>(&self, mut state: State<'t>) -> io::Result<Step<'t>> {
         let State { target, meta, .. } = &state;
         if meta.bytes > FILE_BYTES_MAX {
             return Ok(Step::Done(self.skip(&target.path, "it is larger than 1 TiB")));
@@ -286,15 +301,20 @@ impl Inspector<'_> {
             state.place.abilities.inodes
                 && content.bytes == meta.bytes
                 && !target.notice.verify
-                && state.log.is_none()
+                && state.overlay.is_none()
         }) {
             let kind = file_kind(&state, *content);
             return self.found(state, kind).map(Step::Done);
         }
-        let wait = unsettled(meta).max(state.log.as_ref().map_or(Duration::ZERO, unsettled));
-        let is_resting = Snapshots(self.root.site).is_resting(&target.path);
-        let needs_snapshot =
-            state.log.is_some() || is_resting.is_some() && age(meta.modified_ns()) < RESTS_AFTER;
+        if self.paced.contains(&target.path) && state.known_content().is_some() {
+            return Ok(Step::Done(Outcome::Paced));
+        }
+        let wait = state.metas().map(unsettled).max().unwrap_or_default();
+        let snapshots = Snapshots(self.root.site);
+        let is_resting = snapshots.is_resting(&target.path);
+        let is_changing = age(state.modified_ns()) < RESTS_AFTER;
+        let in_transaction = state.overlay.as_ref().is_some_and(Overlay::is_journal);
+        let needs_snapshot = state.overlay.is_some() || is_resting.is_some() && is_changing;
         let waits = match needs_snapshot {
             true => is_resting == Some(true),
             false => !target.force && is_being_written(&state),
@@ -302,8 +322,16 @@ impl Inspector<'_> {
         if waits || !target.force && wait > CLOCK_STEP {
             return Ok(Step::Done(Outcome::Moving));
         }
-        if state.database().is_torn(meta)? {
-            return Ok(Step::Done(Outcome::Torn));
+        if (is_changing || in_transaction) && snapshots.is_failing(&target.path) {
+            return inconsistent(&state).map(Step::Done);
+        }
+        // A live writer holds a lock, and is probably about to commit. A crashed one holds none.
+        if in_transaction
+            && !target.force
+            && is_resting.is_none()
+            && has_locks(&state.place.dir.open_file(&state.name)?)
+        {
+            return Ok(Step::Done(Outcome::Moving));
         }
         let is_audited = self.audits && state.known() == Some(state.stamp());
         if self.defers_large && meta.bytes >= LARGE && !is_audited {
@@ -315,23 +343,24 @@ impl Inspector<'_> {
         if needs_snapshot {
             return self.snapshot(state, &file).map(Step::Done);
         }
+        let may_be_dirty = !target.notice.finished && age(meta.modified_ns()) < DIRTY_FOR;
+        if state.place.abilities.notifies && (is_audited || may_be_dirty) {
+            state.has_writer = match Lease::take(&file, Tolerate::Readers) {
+                Use::Free(_) => Some(false),
+                Use::Busy => Some(true),
+                Use::Unknown => None,
+            };
+        }
         Ok(Step::Hash(Box::new((state, file))))
     }
 
     /// Reports a file that is in use by a copy of it.
     fn snapshot(&self, state: State, file: &File) -> io::Result<Outcome> {
-        let database = state.database();
-        let header = state.log.map(|_| database.log_header()).transpose()?;
-        // Whatever a checkpoint writes to the database during the copy is also in the log, until the log begins anew.
-        let finish = |copy: &File| {
-            let has_pages = header.is_some() && database.write_log_to(copy)?;
-            let is_same_log = header.is_none() || header == Some(database.log_header()?);
-            let is_same_file = state.place.dir.stat(&state.name)?.id() == file.meta()?.id();
-            Ok(is_same_log && is_same_file && (has_pages || self.is_unchanged(&state)?))
-        };
+        let original =
+            Original { site: self.root.site, place: &state.place, name: &state.name, file };
         let snapshots = Snapshots(self.root.site);
-        let Some((content, list)) = snapshots.take(&state.target.path, file, finish)? else {
-            return Ok(if database.is_one(&state.meta)? { Outcome::Torn } else { Outcome::Moving });
+        let Some((content, list)) = snapshots.take(&state.target.path, &original)? else {
+            return inconsistent(&state);
         };
         if let Some(old) = state.known_content().filter(|old| *old != content) {
             snapshots.remove(old)?;
@@ -379,12 +408,18 @@ impl Inspector<'_> {
             let kind = file_kind(&state, content);
             return self.found(state, kind);
         }
+        // A busy database may never rest for as long as it takes to read it.
+        if state.database().is_one(&state.meta)?
+            || state.target.force && may_be_database(content.bytes)
+        {
+            Snapshots(self.root.site).rest(&state.target.path, Duration::ZERO);
+        }
         Ok(Outcome::Moving)
     }
 
     /// Whether what was read is a state that the file had, and not one in the middle of a transaction.
     fn is_unchanged(&self, state: &State) -> io::Result<bool> {
-        let is_torn = state.meta.is_file() && state.database().is_torn(&state.meta)?;
+        let is_torn = state.database().overlay(&state.meta)?.is_some_and(|one| one.is_journal());
         Ok(!is_torn && stamp(&state.place.dir.stat(&state.name)?) == stamp(&state.meta))
     }
 
@@ -402,7 +437,7 @@ impl Inspector<'_> {
         };
         let abilities = state.place.abilities;
         let is_native = abilities.modes && abilities.dates && abilities.case && abilities.notifies;
-        (is_silent && !is_written()).then_some(if is_native {
+        (is_silent && !is_written()).then_some(if is_native && state.has_writer == Some(false) {
             Damage::Certain
         } else {
             Damage::Possible
@@ -419,10 +454,14 @@ impl Inspector<'_> {
         };
         let damage = self.damage(&state, &kind);
         let Notice { verify, finished } = state.target.notice;
-        let is_mapped = verify && !finished && state.meta.is_file() && state.log.is_none();
-        let stamp = if is_mapped { provisional(state.stamp()) } else { state.stamp() };
-        let modified_ns =
-            state.log.iter().map(Meta::modified_ns).fold(state.meta.modified_ns(), i64::max);
+        // SQLite does not write through maps.
+        let may_be_mapped = state.has_writer == Some(true)
+            && damage.is_none()
+            && !state.database().is_one(&state.meta)?;
+        let is_mapped = verify && !finished && state.meta.is_file() && state.overlay.is_none();
+        let stamp =
+            if is_mapped || may_be_mapped { provisional(state.stamp()) } else { state.stamp() };
+        let modified_ns = state.modified_ns();
         let mut seen = Seen { kind, modified_ns };
         // What the disk cannot store is no change.
         let origin = seen
@@ -462,6 +501,11 @@ impl Inspector<'_> {
     }
 }
 
+/// The outcome for a file of which no consistent copy could be taken.
+fn inconsistent(state: &State) -> io::Result<Outcome> {
+    Ok(if state.database().is_one(&state.meta)? { Outcome::Torn } else { Outcome::Moving })
+}
+
 fn missing(target: &Target, row: Option<Row>) -> Outcome {
     let found = Found {
         path: target.path.clone(),
@@ -493,15 +537,6 @@ fn file_kind(state: &State, content: Content) -> Kind {
 fn is_being_written(state: &State) -> bool {
     let age = age(state.meta.modified_ns());
     let had_content = state.row.as_ref().is_some_and(|row| row.kind().bytes() > 0);
-    state.meta.bytes >= BULKY && age < RESTS_AFTER && !is_finished(state)
+    state.meta.bytes >= BULKY && age < RESTS_AFTER && !state.target.notice.finished
         || state.meta.bytes == 0 && had_content && age < EMPTY_AFTER
-}
-
-/// Whether the program that wrote to a bulky file has closed it. This is not enough if the file was changed shortly
-/// before, too: some programs close a file after each line.
-fn is_finished(state: &State) -> bool {
-    let pause = Duration::from_secs(state.meta.bytes / HASHED_A_SECOND);
-    let before = state.row.as_ref().map_or(i64::MIN, |row| row.seen().modified_ns);
-    state.target.notice.finished
-        && u128::from(state.meta.modified_ns().abs_diff(before)) >= pause.as_nanos()
 }

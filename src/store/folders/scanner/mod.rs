@@ -62,6 +62,7 @@ pub(super) struct Scanner<'a> {
     /// Paths to inspect, because they exist and differ or were asked for.
     changed: Targets,
     verify_all: bool,
+    paced: &'a BTreeSet<FolderPath>,
     /// Rules that another member has replaced, and the paths that only they cover.
     replaced: Option<(Replaced, Covered)>,
     report: ScanReport,
@@ -83,6 +84,7 @@ impl<'a> Scanner<'a> {
         site: &'a Site,
         number: u64,
         scope: Scope,
+        paced: &'a BTreeSet<FolderPath>,
         send: &'a mut dyn FnMut(Event),
     ) -> Result<ScanReport, Stop> {
         let applying = locked(&site.applying);
@@ -97,6 +99,7 @@ impl<'a> Scanner<'a> {
             number,
             send,
             epoch: 0,
+            paced,
             unseen: Stamps::default(),
             loaded: Ok(None),
             changed: Targets::default(),
@@ -414,6 +417,7 @@ impl<'a> Scanner<'a> {
             let outcomes = Inspector {
                 root: &self.root,
                 moved: &moved,
+                paced: self.paced,
                 defers_large,
                 audits: self.verify_all,
                 removal: &removal,
@@ -446,6 +450,7 @@ impl<'a> Scanner<'a> {
                         self.report.torn.push(target.path.clone());
                         self.report.moving.push(target.clone());
                     }
+                    Ok(Outcome::Paced) => self.report.paced.push(target.clone()),
                     Ok(Outcome::Large) => self.report.large.push(target.clone()),
                     Ok(Outcome::Companion) => self.report.companions.push(target.path.clone()),
                     Ok(Outcome::Unreported) => {}

@@ -1,7 +1,7 @@
 //! Keeps a folder in sync with its encrypted replicas.
 //!
 //! - `reading` follows a replica's log, and `paths` compares it with the index.
-//! - `writing` uploads as `spacing` allows and appends, and `granting` decides who gets which key.
+//! - `writing` uploads and appends, and `granting` decides who gets which key.
 //! - `verifying` checks and repairs, `commands` serves the user, and `report` describes it all.
 //!
 //! The puller knows a replica as a [`Holder::Replica`], so none of its frames can reach the
@@ -12,7 +12,7 @@ mod granting;
 mod paths;
 mod reading;
 mod report;
-mod spacing;
+
 mod verifying;
 mod writing;
 
@@ -24,7 +24,7 @@ use self::commands::Waiting;
 pub(super) use self::paths::Change;
 use self::paths::Comparison;
 use self::reading::LogView;
-use self::spacing::Spacing;
+
 use self::verifying::Audit;
 use self::writing::Outgoing;
 use super::{FolderView, Phase, Turn};
@@ -36,6 +36,7 @@ use crate::folders::event::Effect;
 use crate::folders::frame::NamedPart;
 use crate::folders::index::FolderPath;
 use crate::folders::link_budget::Need;
+use crate::folders::pacing::{Budget, Pacing};
 use crate::folders::packed::PackedMap;
 use crate::folders::replica::cipher::KeyId;
 use crate::folders::replica::job::{Done, ReplicaHistory, ReplicaJob, StoredPart, Task};
@@ -137,8 +138,14 @@ impl Replicas {
     /// The user waits, so busy files are uploaded at once.
     pub fn hurry(&mut self) {
         for replica in self.all.values_mut() {
-            replica.spacing.release().for_each(|path| replica.comparison.touch(&path));
+            let old = std::mem::replace(&mut replica.pacing, Pacing::new(Budget::REPLICA));
+            old.waiting().for_each(|path| replica.comparison.touch(path));
         }
+    }
+
+    /// The next version of a busy file is uploaded at once.
+    pub fn release(&mut self, path: &str, now: Time) {
+        self.all.values_mut().for_each(|replica| replica.pacing.release(path, now));
     }
 
     /// The replicas that the member list has taken away, or given other keys.
@@ -225,7 +232,7 @@ impl Replicas {
                 .commands
                 .iter()
                 .map(|waiting| waiting.until)
-                .chain(replica.spacing.next_due());
+                .chain(replica.pacing.next_due());
             waits.into_iter().chain(deadlines).chain(compares.then(|| now + BREATH))
         });
         times.filter(|at| *at > now).min()
@@ -304,7 +311,7 @@ pub(super) struct Replica {
     log: LogView,
     comparison: Comparison,
     outgoing: Outgoing,
-    spacing: Spacing,
+    pacing: Pacing,
     /// The keys of the versions that running restores may fetch.
     listed_keys: BTreeMap<Content, KeyId>,
     audit: Option<Audit>,
@@ -331,7 +338,7 @@ impl Replica {
             log: LogView::default(),
             comparison: Comparison::default(),
             outgoing: Outgoing::default(),
-            spacing: Spacing::default(),
+            pacing: Pacing::new(Budget::REPLICA),
             listed_keys: BTreeMap::new(),
             audit: None,
             commands: Vec::new(),
@@ -424,7 +431,7 @@ impl Replica {
         }
         self.is_stale |= is_linked && !self.is_linked;
         self.is_linked = is_linked;
-        self.spacing.take_due(turn.now).iter().for_each(|path| self.comparison.touch(path));
+        self.pacing.take_due(turn.now).iter().for_each(|(path, _)| self.comparison.touch(path));
         if !is_restoring {
             self.listed_keys.clear();
         }

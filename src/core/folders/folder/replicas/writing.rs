@@ -199,7 +199,7 @@ impl Replica {
             if let Some(content) = stored.content() {
                 let known = self.log.ledger.key_of(&content);
                 let is_edit = known.is_none() && self.log.ledger.get(&path).is_some();
-                if is_edit && !self.spacing.admits(&path, content, turn.now) {
+                if is_edit && !self.pacing.admits(&path, content, turn.now) {
                     continue;
                 }
                 bytes += if known.is_none() { content.bytes } else { 0 };

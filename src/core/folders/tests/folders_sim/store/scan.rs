@@ -87,6 +87,7 @@ impl Store {
     pub fn scan(
         &self,
         scope: &Scope,
+        paced: &BTreeSet<FolderPath>,
         mut read: impl FnMut() -> Reading,
     ) -> (Vec<Found>, ScanReport) {
         let mut paths = BTreeSet::new();
@@ -123,6 +124,7 @@ impl Store {
             let target = Target { path: path.clone(), notice: Notice::default(), force: false };
             match changed.map(|(seen, _)| (seen.kind.bytes(), read())) {
                 Some((_, Reading::Failed)) => report.unreadable.push(path),
+                Some((1.., _)) if paced.contains(&path) => report.paced.push(target),
                 Some((1.., Reading::Moving)) => report.moving.push(target),
                 Some((LARGE_BYTES.., _)) if !matches!(scope, Scope::Large(_)) => {
                     report.large.push(target)

@@ -1,5 +1,6 @@
 //! Drives the core of one machine, as the daemon's actor does.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use kith_folders::folders::Holder;
@@ -8,6 +9,7 @@ use kith_folders::folders::event::{
     Apply, Command, Effect, Event, FilePart, Limits, Obstacle, OpenFolder, WriteError,
 };
 use kith_folders::folders::filter::RULES_FILE;
+use kith_folders::folders::index::FolderPath;
 use kith_folders::folders::index::Index;
 use kith_folders::folders::layout::Part;
 use kith_folders::folders::scan::{Notice, ScanReport, Scope};
@@ -309,11 +311,11 @@ impl World {
             Effect::Scan { folder, scan, .. } if fails => {
                 Event::Scanned { folder, scan, report: Err(Stop::Disk(IO_ERROR.into())) }
             }
-            Effect::Scan { folder, scan, scope: Scope::Probe } => {
+            Effect::Scan { folder, scan, scope: Scope::Probe, .. } => {
                 let report = store.probe().map(|()| ScanReport::default());
                 Event::Scanned { folder, scan, report }
             }
-            Effect::Scan { scan, scope, .. } => return self.scan(i, scan, &scope),
+            Effect::Scan { scan, scope, paced, .. } => return self.scan(i, scan, &scope, &paced),
             Effect::Trust { folder, epoch } => {
                 Event::Conditions { folder, conditions: store.trust(epoch) }
             }
@@ -393,7 +395,7 @@ impl World {
     }
 
     /// Scans run beside the other work of a disk. The disk may have changed when the core gets the results.
-    fn scan(&mut self, i: usize, scan: u64, scope: &Scope) {
+    fn scan(&mut self, i: usize, scan: u64, scope: &Scope, paced: &BTreeSet<FolderPath>) {
         let folder = KEY.id();
         let machine = &mut self.machines[i];
         let conditions = match machine.store.observe() {
@@ -404,7 +406,7 @@ impl World {
             }
         };
         let failing = machine.failing.contains(&Operation::Hash);
-        let (mut found, report) = machine.store.scan(scope, || match self.rng.below(20) {
+        let (mut found, report) = machine.store.scan(scope, paced, || match self.rng.below(20) {
             0 if self.stormy => Reading::Moving,
             5.. if failing => Reading::Failed,
             _ => Reading::Good,

@@ -1,0 +1,156 @@
+//! Copies a file that is in use, so that the copy has a state that the file really had.
+//!
+//! SQLite puts each page into the log or journal before it overwrites it in the database. So a
+//! copy is consistent with an overlay that was the same throughout, or if nothing has changed.
+//!
+//! A database in rollback mode may never rest for that long. A SHARED lock would make programs
+//! without a busy timeout fail. A lease on the journal only delays the call that opens it.
+
+use std::io::{self, ErrorKind};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use super::created::create_whole;
+use super::database::{Database, Written};
+use super::root::Place;
+use super::site::Site;
+use super::stamp::{CLOCK_STEP, stamp, unsettled};
+use crate::folders::sqlite::{JOURNAL, LOG, may_be_database};
+use crate::os::lease::{Lease, Tolerate, Use};
+use crate::os::{File, is_gone, unless_gone};
+
+/// How often a copy is brought up to date before it is given up.
+const PATCHES_MAX: usize = 3;
+/// How long the end of a transaction is awaited, and how often that is checked.
+const GAP_AWAITED: Duration = Duration::from_secs(1);
+const GAP_POLL: Duration = Duration::from_millis(1);
+/// The longest delay of a program. Its other connections commonly wait for five seconds.
+const PAUSE_MAX: Duration = Duration::from_secs(3);
+const READ_BYTES: usize = 1 << 20;
+const BLOCK_BYTES: usize = 4 << 10;
+
+/// A file of a folder that is being copied.
+pub(super) struct Original<'a> {
+    pub site: &'a Site,
+    pub place: &'a Place,
+    pub name: &'a [u8],
+    pub file: &'a File,
+}
+
+impl Original<'_> {
+    /// Fills an empty file. Returns whether it is consistent.
+    pub fn copy_to(&self, copy: &File) -> io::Result<bool> {
+        let mut is_consistent = self.attempt(copy, || {
+            if !self.file.reflink_to(copy)? {
+                self.file.copy_unsynced_to(copy)?;
+            }
+            Ok(true)
+        })?;
+        for _ in 0..PATCHES_MAX {
+            is_consistent = is_consistent
+                || self.paused(|until| self.attempt(copy, || self.patch(copy, until)))?;
+        }
+        Ok(is_consistent)
+    }
+
+    fn database(&self) -> Database<'_> {
+        Database { dir: &self.place.dir, name: self.name }
+    }
+
+    /// `read` copies the main file, and tells whether it has finished.
+    fn attempt(&self, copy: &File, read: impl FnOnce() -> io::Result<bool>) -> io::Result<bool> {
+        match self.read_and_check(copy, read) {
+            Err(error) if is_gone(&error) || error.kind() == ErrorKind::UnexpectedEof => Ok(false),
+            result => result,
+        }
+    }
+
+    fn read_and_check(
+        &self,
+        copy: &File,
+        read: impl FnOnce() -> io::Result<bool>,
+    ) -> io::Result<bool> {
+        let database = self.database();
+        let before = self.place.dir.stat(self.name)?;
+        // Whatever is written after this wait changes the stamp.
+        thread::sleep(unsettled(&before).min(CLOCK_STEP));
+        let overlay = database.overlay(&before)?;
+        if !read()? {
+            return Ok(false);
+        }
+        let written = overlay.as_ref().map(|overlay| database.write_overlay_to(overlay, copy));
+        let header = database.overlay(&before)?.map(|overlay| overlay.header);
+        let after = self.place.dir.stat(self.name)?;
+        if header != overlay.map(|overlay| overlay.header) || after.id() != self.file.meta()?.id() {
+            return Ok(false);
+        }
+        Ok(match written.transpose()? {
+            Some(Written::Pages) => true,
+            Some(Written::Nothing) | None => stamp(&after) == stamp(&before),
+            Some(Written::Unclear) => false,
+        })
+    }
+
+    /// Writes only the blocks in which a copy differs. Returns false if the time is up first.
+    fn patch(&self, copy: &File, until: Option<Instant>) -> io::Result<bool> {
+        let bytes = self.file.meta()?.bytes;
+        copy.set_len(bytes)?;
+        let mut new = vec![0; READ_BYTES];
+        let mut old = vec![0; READ_BYTES];
+        for start in (0..bytes).step_by(READ_BYTES) {
+            if until.is_some_and(|until| until < Instant::now()) {
+                return Ok(false);
+            }
+            let length = (bytes - start).min(READ_BYTES as u64) as usize;
+            self.file.read_at(&mut new[..length], start)?;
+            copy.read_at(&mut old[..length], start)?;
+            let blocks = new[..length].chunks(BLOCK_BYTES).zip(old[..length].chunks(BLOCK_BYTES));
+            for ((new, old), offset) in blocks.zip((start..).step_by(BLOCK_BYTES)) {
+                if new != old {
+                    copy.write_at(new, offset)?;
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    /// Runs `work` between two transactions if that is possible, and then tells it when to end.
+    fn paused(&self, work: impl FnOnce(Option<Instant>) -> io::Result<bool>) -> io::Result<bool> {
+        let database = self.database();
+        let meta = self.file.meta()?;
+        let may_pause = self.place.abilities.notifies
+            && may_be_database(meta.bytes)
+            && unless_gone(self.place.dir.stat(&database.companion(LOG)))?.is_none()
+            && !matches!(Lease::take(self.file, Tolerate::Readers), Use::Unknown);
+        let begun = Instant::now();
+        let mut is_database = false;
+        while may_pause && begun.elapsed() < GAP_AWAITED {
+            // An encrypted one shows only during a transaction.
+            is_database = is_database || database.is_one(&meta)?;
+            if is_database
+                && let Some(journal) = self.open_journal()?
+                && let Use::Free(_lease) = Lease::take(&journal, Tolerate::Readers)
+                && database.overlay(&meta)?.is_none()
+                && journal.meta()?.links > 0
+            {
+                return work(Some(Instant::now() + PAUSE_MAX));
+            }
+            thread::sleep(GAP_POLL);
+        }
+        work(None)
+    }
+
+    /// Opens the journal, or else an empty one, which means nothing to SQLite. That one stays until
+    /// the next commit, because a program may already be opening it.
+    fn open_journal(&self) -> io::Result<Option<File>> {
+        let dir = &self.place.dir;
+        let name = self.database().companion(JOURNAL);
+        if unless_gone(dir.stat(&name))?.is_none() {
+            create_whole(self.site, dir, &name, |journal| {
+                journal.set_owner(&self.file.meta()?)?;
+                journal.set_access(&self.file.access()?, false)
+            })?;
+        }
+        unless_gone(dir.open_file(&name))
+    }
+}
