@@ -3,7 +3,7 @@
 use actix_web::web;
 
 use super::hosting::hosted;
-use super::notices::{notices, unanswered};
+use super::notices::{diverged, notices, unanswered};
 use super::offers::offers;
 use super::roster::OfferState;
 use super::shapes::{
@@ -113,6 +113,7 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
         open_offers,
     };
     folder.notices = notices(&folder, &problems);
+    folder.notices.extend(row.diverged.iter().filter_map(|copy| diverged(copy)));
     if folder.members.is_empty() {
         folder.notices.extend(unanswered(&folder));
     }

@@ -116,6 +116,7 @@ pub(super) fn warnings(folder: &Folder, chosen: &[HexId]) -> Vec<String> {
         NoticeKind::LimitReached,
         NoticeKind::Unsaved,
         NoticeKind::Busy,
+        NoticeKind::Diverged,
         NoticeKind::Stalled,
         NoticeKind::Uncopyable,
         NoticeKind::Withheld,

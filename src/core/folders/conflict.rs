@@ -24,6 +24,13 @@ pub fn winner_of(path: &str) -> Option<String> {
     Some(format!("{}{ending}", &path[..mark]))
 }
 
+/// As [`winner_of`], but only for a name with the device and the time, as kith makes it.
+pub(super) fn original_of(path: &str) -> Option<String> {
+    let mark = path.rsplit_once(MARK)?.1.split('.').next()?;
+    let shape = mark.replace(|c: char| c.is_ascii_digit(), "0");
+    shape.contains("-0000-00-00-0000").then(|| winner_of(path))?
+}
+
 /// The path at which to keep a version of a file that lost a conflict. All members choose the same path. `by` is the
 /// name of the node that wrote this version. `more` keeps versions of the same minute apart; 0 adds nothing to the
 /// name.

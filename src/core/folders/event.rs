@@ -125,6 +125,8 @@ pub enum Obstacle {
     Changed,
     /// The disk refuses the change, for this reason. The core tries again later.
     Failed(WriteError),
+    /// Neither half of a move is made, because a program uses the file. The text says which.
+    MoveWaits(String),
 }
 
 /// Why the disk does not take a change.

@@ -15,6 +15,8 @@ pub use self::files::{RuleFiles, Versions};
 pub use self::litter::{is_cache, is_git_lock};
 pub use self::marks::{Mark, Marks};
 use self::patterns::Patterns;
+use super::conflict::original_of;
+use super::git::is_in_git;
 use super::index::above;
 use crate::pieces::names::real_path;
 use crate::text::typed::decode;
@@ -185,7 +187,9 @@ impl RuleTree {
     /// Whether the rules ignore the path itself; none if they leave that open. The nearest file with a matching pattern
     /// decides, and git's files only if none of kith's does. Of several versions, the one that ignores counts.
     fn verdict(&self, path: &str, directory: bool) -> Option<bool> {
-        for layer in [&self.kith, &self.git].into_iter().filter(|layer| !layer.is_empty()) {
+        // Git applies no rule to its own files.
+        let git = (!self.git.is_empty() && !is_in_git(path)).then_some(&self.git);
+        for layer in [&self.kith].into_iter().chain(git).filter(|layer| !layer.is_empty()) {
             for base in above(path).chain([""]) {
                 let Some(versions) = layer.get(base) else { continue };
                 let relative = real_path(path[base.len()..].trim_start_matches('/'));
@@ -252,7 +256,10 @@ impl Filter {
 
     fn matches(&self, path: &str, directory: bool) -> bool {
         let is_litter = || self.ignoring.litter && litter::is_litter(split(path).1, directory);
+        // The conflict copy of a synced file is synced, whatever the rules say about its name.
         self.rules.verdict(path, directory).unwrap_or_else(is_litter)
+            && (directory
+                || original_of(path).is_none_or(|original| self.ignores(&original, false)))
     }
 
     /// Whether a file is left out because it is a lock or litter, and not by a rule of the user.

@@ -24,7 +24,7 @@ pub enum Fate {
     Deleted,
     /// The file was moved to another path.
     Moved,
-    /// It lost a conflict when the path had too many conflict copies already.
+    /// It lost a conflict, and got no conflict copy.
     Conflict,
     /// `folder restore` or `folder revert` replaced it.
     Discarded,

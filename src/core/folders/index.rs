@@ -10,6 +10,7 @@ use sha2::{Digest, Sha256};
 
 use super::conflict::is_conflict;
 use super::entry::{Entry, Kind};
+use super::git::is_diverged_branch;
 use super::member::Priority;
 use super::packed::{Item, PackedMap};
 
@@ -153,6 +154,8 @@ pub struct Index {
     strays: BTreeSet<FolderPath>,
     /// Number of files and links among them.
     stray_files: usize,
+    /// The conflict copies of git branches.
+    diverged: BTreeSet<FolderPath>,
     tombstones: usize,
 }
 
@@ -165,6 +168,7 @@ impl Default for Index {
             totals: Totals::default(),
             strays: BTreeSet::new(),
             stray_files: 0,
+            diverged: BTreeSet::new(),
             tombstones: 0,
         }
     }
@@ -207,6 +211,9 @@ impl Index {
         self.shared[bucket][Priority::of(&path, &row.entry.kind) as usize] +=
             usize::from(row.is_shared());
         self.totals.count(&path, row.kind(), u64::wrapping_add);
+        if row.kind().has_content() && is_diverged_branch(&path) {
+            self.diverged.insert(path.clone());
+        }
         self.tombstones += usize::from(row.is_tombstone());
         if row.stray.is_some() {
             self.stray_files += usize::from(row.kind().has_content());
@@ -227,6 +234,7 @@ impl Index {
         self.shared[bucket][Priority::of(path, &old.entry.kind) as usize] -=
             usize::from(old.is_shared());
         self.totals.count(path, old.kind(), u64::wrapping_sub);
+        self.diverged.remove(path);
         self.tombstones -= usize::from(old.is_tombstone());
         if old.stray.is_some() {
             self.stray_files -= usize::from(old.kind().has_content());
@@ -242,6 +250,11 @@ impl Index {
     /// Number of those at which this disk has a file or link.
     pub(super) fn stray_files(&self) -> usize {
         self.stray_files
+    }
+
+    /// The conflict copies of git branches.
+    pub(super) fn diverged(&self) -> impl Iterator<Item = &FolderPath> {
+        self.diverged.iter()
     }
 
     /// Number of rows that only record a deletion.

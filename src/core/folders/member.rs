@@ -87,6 +87,8 @@ pub(super) struct Member {
     /// Whether the member says that it may change the folder, and nobody has vouched for it yet. Its entries are
     /// ignored meanwhile.
     pub unverified: bool,
+    /// Whether it has sent entries, and has yet to report that they were all.
+    pub is_midway: bool,
     /// Paths whose entries must still be sent to the member.
     outbox: Outbox,
     /// At most this many of the entries that the member has taken are still to be applied. Those that fail do not count,
@@ -144,6 +146,7 @@ impl Member {
         Member {
             modern,
             unverified: false,
+            is_midway: false,
             outbox: Outbox::default(),
             pending: 0,
             taken_since_probe: 0,
@@ -251,6 +254,7 @@ impl Member {
         // The link keeps its order, so the report accounts for every message that is taken.
         self.pending = self.pending.min(progress.wanted.saturating_sub(progress.failing) as usize);
         self.progress = Some(progress);
+        self.is_midway &= progress.unsent > 0 || !progress.compared;
     }
 
     /// A time before which the report that has just come confirms all changes. In a busy folder

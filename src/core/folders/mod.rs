@@ -19,6 +19,7 @@ mod farewells;
 pub mod filter;
 mod folder;
 pub mod frame;
+pub mod git;
 pub mod history;
 mod holder;
 pub mod index;

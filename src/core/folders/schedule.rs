@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::index::FolderPath;
+use super::index::{FolderPath, below, is_within};
 use super::pacing::{Budget, Pacing};
 use super::scan::{Notice, ScanReport, Scope, Target};
 use super::setbacks::Setbacks;
@@ -359,6 +359,16 @@ impl Schedule {
         (!self.is_reading_paths() || self.paths_read_at >= until)
             && (!self.is_reading_all() || self.all_read_at >= until)
             && !self.is_reading_large()
+    }
+
+    /// Whether everything is read that was in a directory when its scan was asked for.
+    pub fn has_read_within(&self, directory: &str, asked_at: Time) -> bool {
+        let is_hashing = |running: &Running| matches!(&running.scope, Scope::Large(target) if is_within(&target.path, directory));
+        (self.paths_read_at > asked_at || !self.is_reading_paths())
+            && below(&self.moving, directory).next().is_none()
+            && below(&self.large, directory).next().is_none()
+            && !self.running.values().any(is_hashing)
+            && !self.setbacks.has_failed_within(directory)
     }
 
     /// Whether a full scan is due or under way, or has left large files that were never hashed.

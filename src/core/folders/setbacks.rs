@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::index::{FolderPath, above};
+use super::index::{FolderPath, above, is_within};
 use super::scan::{ScanReport, Scope};
 use super::status::PATHS_SHOWN;
 use crate::mesh::Time;
@@ -12,6 +12,8 @@ use crate::mesh::Time;
 const UNREADABLE_AFTER: Duration = Duration::from_secs(5);
 /// The same for a database that cannot be copied.
 const UNCOPYABLE_AFTER: Duration = Duration::from_secs(60);
+/// How long a mass deletion waits for a path that has become unreadable.
+const MOVES_AWAITED: Duration = Duration::from_secs(60);
 /// Maximum number of paths that are followed, of each kind.
 pub(super) const FOLLOWED_MAX: usize = 1_024;
 
@@ -108,6 +110,25 @@ impl Setbacks {
         let (path, streak) = all.next()?;
         let path = if path.is_empty() { "." } else { path };
         Some((1 + all.count() + self.unfollowed, (path.to_owned(), streak.why.clone())))
+    }
+
+    /// Whether the last scan of anything in a directory has failed.
+    pub fn has_failed_within(&self, directory: &str) -> bool {
+        self.unreadable
+            .0
+            .keys()
+            .any(|path| is_within(path, directory) || is_within(directory, path))
+    }
+
+    /// Whether that lasts.
+    pub fn is_unreadable_within(&self, directory: &str) -> bool {
+        let mut all = self.unreadable.lasting(UNREADABLE_AFTER);
+        all.any(|(path, _)| is_within(path, directory) || is_within(directory, path))
+    }
+
+    /// Whether a path has failed lately. It may be the new name of what seems deleted.
+    pub fn may_hide_moves(&self) -> bool {
+        self.unreadable.0.values().any(|streak| streak.lasted < MOVES_AWAITED)
     }
 
     /// The first databases that cannot be copied.

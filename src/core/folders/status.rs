@@ -52,6 +52,8 @@ pub struct FolderRow {
     pub stalled: bool,
     /// Local files that change too often to be published.
     pub busy: Vec<String>,
+    /// The conflict copies of git branches.
+    pub diverged: Vec<String>,
     /// Local changes that are not published: all of them in a receive-only folder, otherwise the held ones.
     pub local: LocalChanges,
     /// Why local changes are held. Each hold ends with `folder confirm` or `folder revert`.
@@ -107,6 +109,7 @@ impl FolderRow {
             uncopyable: Vec::new(),
             stalled: false,
             busy: Vec::new(),
+            diverged: Vec::new(),
             local: LocalChanges::default(),
             holds: Vec::new(),
             alerts: Vec::new(),

@@ -20,6 +20,7 @@ mod consistent;
 mod created;
 mod database;
 mod delta;
+mod git;
 mod guard;
 mod hash;
 mod history;

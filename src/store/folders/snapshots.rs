@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use data_encoding::HEXLOWER;
 
 use super::consistent::Original;
+use super::created::create_whole;
 use super::hash;
 use super::partial::{Hash, partial_name};
 use super::site::{Site, locked};
@@ -19,6 +20,7 @@ use super::stamp::{age, unsettled};
 use super::tables::Source;
 use crate::backoff;
 use crate::folders::entry::Content;
+use crate::folders::git::is_index;
 use crate::folders::index::FolderPath;
 use crate::os::{File, unless_gone};
 use crate::text::size;
@@ -111,11 +113,9 @@ impl Snapshots<'_> {
         if !self.has(content) {
             return Ok(None);
         }
-        let dir = self.0.open_own(SNAPSHOTS, false);
-        let file = unless_gone(dir.and_then(|dir| dir.open_file(&name_of(&content.hash))))?;
-        match file {
-            Some(_) => self.rest(path, READ_FOR),
-            None => drop(locked(&self.0.snapshots.stored).remove(&content.hash)),
+        let file = self.find(content)?;
+        if file.is_some() && !is_index(path) {
+            self.rest(path, READ_FOR);
         }
         Ok(file)
     }
@@ -165,6 +165,31 @@ impl Snapshots<'_> {
         Ok(Some((content, list)))
     }
 
+    /// Opens the snapshot with a content, even if [`Snapshots::tidy`] has yet to find it.
+    pub fn find(self, content: Content) -> io::Result<Option<File>> {
+        let dir = self.0.open_own(SNAPSHOTS, false);
+        let file = unless_gone(dir.and_then(|dir| dir.open_file(&name_of(&content.hash))))?;
+        let mut stored = locked(&self.0.snapshots.stored);
+        if file.is_some() {
+            stored.insert(content.hash);
+        } else {
+            stored.remove(&content.hash);
+        }
+        Ok(file)
+    }
+
+    /// Copies a file that has this content, and is only ever replaced as a whole.
+    pub fn keep(self, file: &File, content: Content) -> io::Result<()> {
+        let dir = self.0.open_own(SNAPSHOTS, true)?;
+        let name = name_of(&content.hash);
+        if !create_whole(self.0, &dir, &name, |copy| file.copy_to(copy))? {
+            // It counts as new again, until its row is saved.
+            dir.set_modified(&name, file.meta()?.changed_ns())?;
+        }
+        locked(&self.0.snapshots.stored).insert(content.hash);
+        Ok(())
+    }
+
     /// Removes the snapshot with this content, if there is one.
     pub fn remove(self, content: Content) -> io::Result<()> {
         if locked(&self.0.snapshots.stored).remove(&content.hash) {
@@ -206,6 +231,8 @@ impl Snapshots<'_> {
         let site = self.0;
         let mut live = site.tables().sources(&site.id, &content.hash).map_err(io::Error::other)?;
         live.retain(|source| matches!(source, Source::Live(_)));
-        Ok(!live.is_empty() && sources::open(site, content, &live).is_err())
+        let may_be_refreshed =
+            live.iter().any(|source| matches!(source, Source::Live(path) if is_index(path)));
+        Ok(may_be_refreshed || !live.is_empty() && sources::open(site, content, &live).is_err())
     }
 }

@@ -1,7 +1,8 @@
 //! The rule files of a folder, with those earlier versions that still apply.
 //!
-//! Only an edit on this device may publish a file that was ignored. If a member changes a rule file, or it goes
-//! missing, its old version is *replaced*: it applies until a full scan has withheld what it covered.
+//! Only an edit on this device may publish a file that was ignored. If a member or git
+//! changes a rule file, or it goes missing, its old version is *replaced*: it applies until a
+//! full scan has withheld what it covered.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,6 +15,8 @@ use super::{BadRules, GIT_RULES_FILE, RULES_FILE, RuleTree, Rules, split};
 const LINGER_MS: u64 = 2_000;
 /// Maximum number of earlier versions of one file that are replaced, and that linger.
 const VERSIONS_MAX: usize = 64;
+/// The same for versions that a program has replaced, which cannot be made to wait.
+const DISTRUSTED_MAX: usize = 1_024;
 /// Maximum number of rule files.
 const FILES_MAX: usize = 10_000;
 /// Maximum size of all rule files.
@@ -154,6 +157,34 @@ impl RuleFiles {
             file.changed_ms = Some(now_ms);
         }
         true
+    }
+
+    /// Whether a file has changed on this device since it was observed.
+    pub fn is_edited(&self, path: &str, text: &[u8]) -> bool {
+        !self.expected.contains(path)
+            && self.files.get(path).map_or(&[][..], |file| file.rules.text()) != text
+    }
+
+    /// Keeps the rules of a file in force, because a program has given it this text.
+    pub fn distrust(&mut self, path: &str, text: &[u8]) -> Result<(), BadRules> {
+        let old = self.files.get(path).map(|file| file.rules.clone()).unwrap_or_default();
+        let may_ignore_less = match text
+            .strip_prefix(old.text())
+            .filter(|_| old.is_empty() || old.text().ends_with(b"\n"))
+        {
+            Some(added) => added.contains(&b'!'),
+            None => true,
+        };
+        if may_ignore_less {
+            let replaced = &mut self.files.entry(path.into()).or_default().replaced;
+            if replaced.len() >= DISTRUSTED_MAX {
+                return Err(BadRules::TooOften);
+            }
+            if !replaced.contains(&old) {
+                replaced.push(old);
+            }
+        }
+        Ok(())
     }
 
     /// Ends the lingering that is over. Returns whether anything has changed.

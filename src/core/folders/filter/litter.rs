@@ -1,5 +1,7 @@
 //! Names of files that programs leave in any directory, and that mean nothing on another device.
 
+use crate::folders::git::{GitFile, is_in_git};
+
 /// What file managers record about the files of a directory.
 const CACHES: [&str; 5] = [".DS_Store", "Thumbs.db", "ehthumbs.db", "desktop.ini", "@eaDir"];
 /// The directories that Windows and macOS create at the top of a drive.
@@ -32,7 +34,9 @@ pub(super) fn is_litter(name: &str, directory: bool) -> bool {
     is_cache(name) || DRIVES.contains(&name) || !directory && EDITORS.iter().any(is_editors)
 }
 
-/// Whether a file is a lock of git. A copy of it would stop git on the other devices.
+/// Whether git has a file only while a command runs. A copy of a lock would stop git on the other
+/// devices.
 pub fn is_git_lock(path: &str) -> bool {
-    path.ends_with(".lock") && path.split('/').any(|name| name == ".git")
+    is_in_git(path)
+        && (path.ends_with(".lock") || GitFile::of(path).is_some_and(GitFile::is_temporary))
 }

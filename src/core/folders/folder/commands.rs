@@ -63,7 +63,7 @@ impl Folder {
                 folder: view!(self),
                 replicas: &self.replicas,
                 alerts: &self.alerts,
-                is_behind: self.schedule.is_behind()
+                is_behind: self.is_behind()
                     || self.contacts.values().any(|contact| contact.is_awaited()),
             };
             let work = self.restores.advance(number, &around, turn);

@@ -3,6 +3,7 @@
 use super::{FolderView, Turn};
 use crate::folders::conflict::{conflict_path, family_of};
 use crate::folders::entry::Entry;
+use crate::folders::git::GitFile;
 use crate::folders::history::Fate;
 use crate::folders::index::{FolderPath, Row, Seen};
 
@@ -41,6 +42,9 @@ impl FolderView<'_> {
         seen: &Seen,
         by: &str,
     ) -> Result<FolderPath, Fate> {
+        if GitFile::of(path).is_some_and(GitFile::is_bookkeeping) {
+            return Err(Fate::Conflict);
+        }
         let mut more = 0;
         let beside = loop {
             let beside: FolderPath = conflict_path(path, by, seen.modified_ns, more).into();

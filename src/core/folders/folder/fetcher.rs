@@ -151,6 +151,7 @@ impl Folder {
         if let Some(want) = self.wants.get_mut(path)
             && want.origin == Origin::Remote
             && !want.is_applying()
+            && !want.pinned
             && want.remove_holder(holder)
             && want.holders.is_empty()
         {

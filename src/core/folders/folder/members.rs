@@ -168,6 +168,7 @@ impl Folder {
     pub fn entries(&mut self, peer: &NodeId, entries: Vec<NamedEntry>, turn: &mut Turn) {
         if let Some(member) = self.members.get_mut(peer) {
             member.supplies = true;
+            member.is_midway = member.modern;
         }
         let is_edit = entries.len() <= EDIT_MAX;
         let room = if entries.len() <= FRESH_MAX { 2 * WANTS_MAX } else { WANTS_MAX };
@@ -359,6 +360,7 @@ impl Folder {
                 && want.holders.is_empty()
                 && want.origin == Origin::Remote
                 && !want.is_applying()
+                && !want.pinned
             {
                 lost.push(path.clone());
             }

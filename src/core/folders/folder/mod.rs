@@ -73,6 +73,7 @@ use super::entry::{Entry, Kind};
 use super::event::{Answer, Effect, OpenFolder, RowUpdate};
 use super::farewells::Farewells;
 use super::frame::{Absence, MEMBERS_MAX};
+use super::git::order::Departures;
 use super::holder::Holder;
 use super::index::{FolderPath, Index, Row, Seen};
 use super::key::{FolderId, FolderKey};
@@ -202,6 +203,7 @@ pub(super) struct Folder {
     /// Whether the doubts were asked to be dropped under the current conditions.
     trusting: bool,
     settling: Settling,
+    departures: Departures,
     /// Whether a member has a file that the present rules ignore.
     declines: bool,
     moves: Moves,
@@ -291,6 +293,7 @@ impl Folder {
             suspects: suspects::Suspects::default(),
             trusting: false,
             settling: Settling::default(),
+            departures: Departures::default(),
             declines: false,
             moves: Moves::default(),
             limit_reached: false,
@@ -340,6 +343,7 @@ impl Folder {
             self.drop_want(&path, turn);
         }
         self.schedule = Schedule::new(turn.now);
+        self.departures = Departures::default();
         self.damage.abandon_step();
         if why != Absence::Left {
             self.save_state_now(turn);

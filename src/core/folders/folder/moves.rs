@@ -32,6 +32,9 @@ pub(super) struct Moves {
     edited: BTreeMap<Content, FolderPath>,
     /// The old paths of such files, and the new paths that they wait for.
     staying: BTreeMap<FolderPath, FolderPath>,
+    /// The old and new paths of databases that programs have open. Their changes are not read
+    /// meanwhile, because an edit would bring the old path back beside the new one.
+    pub pinned: BTreeMap<FolderPath, FolderPath>,
     /// Until when deletions wait at least, and at most.
     earliest: Time,
     latest: Option<Time>,
@@ -122,18 +125,60 @@ impl Folder {
         }
     }
 
+    /// Keeps both halves of a move together until a program has closed the file, or ends that.
+    pub(super) fn pin_move(&mut self, from: &FolderPath, to: &FolderPath, pinned: bool) {
+        for path in [from, to] {
+            self.wants.get_mut(path).into_iter().for_each(|want| want.pinned = pinned);
+        }
+        if pinned {
+            self.moves.pinned.insert(from.clone(), to.clone());
+        } else {
+            self.moves.pinned.remove(from);
+        }
+    }
+
+    /// Tries the pinned moves again whose wait is over.
+    pub(super) fn retry_pinned_moves(&mut self, turn: &mut Turn) {
+        for (from, to) in self.moves.pinned.clone() {
+            let halves = [&from, &to].map(|path| self.wants.get(path).map(|want| &want.stage));
+            match halves {
+                [Some(Stage::Applying { .. }), _]
+                | [_, Some(Stage::Applying { .. })]
+                | [Some(Stage::Waiting { .. }), Some(Stage::Waiting { .. })] => continue,
+                [
+                    Some(Stage::Ready | Stage::Waiting { .. }),
+                    Some(Stage::Ready | Stage::Waiting { .. }),
+                ] => {
+                    [&from, &to]
+                        .into_iter()
+                        .for_each(|path| self.wants.set_stage(path, Stage::Ready));
+                    self.begin_move(&from, &to, turn);
+                }
+                _ => {}
+            }
+            if !self.wants.is_applying(&to) {
+                self.pin_move(&from, &to, false);
+                [from, to].iter().for_each(|path| self.demand(path, turn));
+            }
+        }
+    }
+
+    fn begin_move(&mut self, from: &FolderPath, to: &FolderPath, turn: &mut Turn) {
+        if self.is_move(from, to) {
+            self.begin(from, None, turn);
+            if self.wants.is_applying(from) {
+                self.begin(to, Some(from.clone()), turn);
+            }
+        }
+    }
+
     /// Begins the recognised moves. Returns whether other deletions and files must wait, because they may be moves, too.
     pub(super) fn begin_moves(&mut self, turn: &mut Turn) -> bool {
         self.end_stays();
         while self.wants.has_room_for_move()
             && let Some((from, to)) = self.moves.pairs.pop_front()
         {
-            if self.is_move(&from, &to) {
-                self.begin(&from, None, turn);
-                if self.wants.is_applying(&from) {
-                    self.begin(&to, Some(from), turn);
-                }
-            }
+            self.begin_move(&from, &to, turn);
         }
         let moves = &mut self.moves;
         let more_come = turn.now < moves.earliest

@@ -73,6 +73,10 @@ impl Settling {
         self.span.is_some()
     }
 
+    pub fn is_ripe(&self, path: &str) -> bool {
+        self.ripe.contains(path)
+    }
+
     pub fn is_mass(&self) -> bool {
         self.mass
     }

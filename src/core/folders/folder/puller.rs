@@ -194,16 +194,32 @@ impl Folder {
             self.replicas.touch(&path);
         }
         self.wants.retry_due(turn.now);
-        self.begin_ready(Priority::Directory, turn);
-        if !self.begin_moves(turn) {
-            self.begin_ready(Priority::File, turn);
+        self.retry_pinned_moves(turn);
+        self.release_references();
+        loop {
+            self.begin_ready(Priority::Directory, turn);
+            if !self.begin_moves(turn) {
+                self.begin_ready(Priority::File, turn);
+            }
+            self.request(turn);
+            // A change may end without the disk, and then causes no event.
+            if !self.release_references() {
+                break;
+            }
         }
-        self.request(turn);
+    }
+
+    fn release_references(&mut self) -> bool {
+        let members = self.members.iter().filter(|(_, member)| member.is_midway);
+        let replicas = self.replicas.sources().filter(|_| self.replicas.owed() > 0);
+        self.wants.release_references(members.map(|(id, _)| Holder::Member(*id)).chain(replicas))
     }
 
     fn begin_ready(&mut self, last: Priority, turn: &mut Turn) {
         while let Some(path) = self.wants.next_ready(last) {
-            self.begin(&path, None, turn);
+            if !self.wants.wait_for_objects(&path, turn.now) {
+                self.begin(&path, None, turn);
+            }
         }
     }
 
@@ -467,10 +483,15 @@ impl Folder {
         };
         let look = *look;
         let beside = change.keep.as_ref().map(|(beside, _)| beside.clone());
+        let moved_from = change.moved_from.clone();
+        if let Some(from) = &moved_from {
+            self.pin_move(from, path, matches!(why, Obstacle::MoveWaits(_)));
+        }
         self.replicas.touch(path);
         match why {
+            Obstacle::MoveWaits(why) => self.fail(path, &why, false, turn),
             // The file could not be renamed directly, so its content is looked for as usual.
-            _ if change.moved_from.is_some() => {
+            _ if moved_from.is_some() => {
                 self.look(path, turn);
                 self.wants.set_stage(path, Stage::Ready);
             }

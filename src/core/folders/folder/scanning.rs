@@ -12,6 +12,7 @@ use crate::folders::contact::Urgency;
 use crate::folders::entry::Kind;
 use crate::folders::event::{Answer, Command, Effect, RowUpdate};
 use crate::folders::frame::Absence;
+use crate::folders::git::{GitFile, is_index};
 use crate::folders::index::{FolderPath, Row, Seen, Stamp, is_within};
 use crate::folders::problem::FolderProblem;
 use crate::folders::scan::{Conditions, Damage, Found, Notice, ScanReport, Scope};
@@ -63,7 +64,7 @@ impl Folder {
 
     /// The files that a scan must not read now. A doubt ends only when all files are read.
     fn paced(&self, now: Time) -> BTreeSet<FolderPath> {
-        let held = self.schedule.pacing.held(now);
+        let held = self.schedule.pacing.held(now).chain(self.moves.pinned.keys());
         held.filter(|path| !self.is_doubted(path)).cloned().collect()
     }
 
@@ -104,15 +105,39 @@ impl Folder {
         self.count_local_changes(&found, turn);
         for found in found {
             self.count_version(&found, begun, turn.now);
-            self.found(found, turn);
+            let found = if self.may_publish_in_git(&found) {
+                self.departures.hold(found)
+            } else {
+                Some(found)
+            };
+            found.into_iter().for_each(|found| self.found(found, turn));
         }
+    }
+
+    /// Whether a finding is about one of git's own files, and may get a new entry now.
+    fn may_publish_in_git(&self, Found { path, now, .. }: &Found) -> bool {
+        let is_new = |(seen, _): &(Seen, Stamp)| {
+            self.index.get(path).is_none_or(|row| *row.kind() != seen.kind)
+        };
+        !self.receive_only
+            && GitFile::of(path).is_some()
+            && !self.wants.is_applying(path)
+            && (self.settling.is_ripe(path) || now.as_ref().is_some_and(is_new))
+    }
+
+    /// Whether local changes may exist that are not in the index yet.
+    pub(super) fn is_behind(&self) -> bool {
+        self.schedule.is_behind() || self.departures.are_pending(&self.schedule)
     }
 
     /// Counts a finding for the pacing, if the index is going to take it as an edit.
     fn count_version(&mut self, found: &Found, read_at: Time, now: Time) {
         let Found { path, known, .. } = found;
         let Some((seen, stamp)) = &found.now else { return self.schedule.pacing.end_wait(path) };
-        if known.is_none_or(|known| known == *stamp) || self.wants.is_applying(path) {
+        if known.is_none_or(|known| known == *stamp)
+            || GitFile::of(path).is_some()
+            || self.wants.is_applying(path)
+        {
             return;
         }
         let is_edit = |row: Row| row.stamp == *known && !row.kind().is_like(&seen.kind);
@@ -132,7 +157,7 @@ impl Folder {
         if !probed && !self.schedule.is_running(scan) {
             return;
         }
-        let report = match report {
+        let mut report = match report {
             Ok(report) => report,
             Err(why) => return self.stop(why, turn),
         };
@@ -141,6 +166,7 @@ impl Folder {
             *probe_at = Some(turn.now + PROBE_EVERY * 10);
             return turn.out.push(Effect::Reopen(self.id));
         }
+        report.paced.retain(|target| !self.moves.pinned.contains_key(&target.path));
         for path in &report.companions {
             self.retire_companion(path, turn);
         }
@@ -149,6 +175,13 @@ impl Folder {
         let unreadable = report.unreadable.iter().cloned().collect();
         let scope = self.schedule.end(scan, report, turn.now);
         let full = matches!(scope, Some(Scope::Full { .. }));
+        for found in self.departures.release(&mut self.schedule, turn.now) {
+            // The snapshot of the old version is not needed any more.
+            if is_index(&found.path) {
+                self.upkeep.tidy_soon(turn.now);
+            }
+            self.found(found, turn);
+        }
         let all_suspect = self.suspect_until.is_some();
         let unread = Unread { put_off, unreadable, full, all_suspect };
         self.suspects.scanned(unread, |path| self.schedule.is_put_off(path));
@@ -195,7 +228,8 @@ impl Folder {
 
     /// Ends what has waited for the whole folder to be read.
     pub(super) fn end_survey(&mut self, turn: &mut Turn) {
-        let surveyed = !self.schedule.is_surveying();
+        let surveyed =
+            !self.schedule.is_surveying() && !self.departures.are_pending(&self.schedule);
         let is_due = |after: &mut AfterScan| {
             let scanned = after.scan.is_some_and(|scan| !self.schedule.is_running(scan));
             scanned && (surveyed || matches!(after.command, Command::Rescan { .. }))

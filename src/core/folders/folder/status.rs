@@ -39,7 +39,7 @@ impl Folder {
             folder: self.id,
             scanned: self.phase == Phase::Running,
             scanning: self.view().is_active()
-                && (self.schedule.is_behind()
+                && (self.is_behind()
                     || settling
                     || self.replicas.are_awaited(&self.view())
                     || writers().any(|member| member.is_comparing(now))
@@ -61,6 +61,7 @@ impl Folder {
             unreadable: self.schedule.setbacks.unreadable(),
             uncopyable: self.schedule.setbacks.uncopyable(),
             stalled: false,
+            diverged: self.index.diverged().take(PATHS_SHOWN).map(ToString::to_string).collect(),
             troubles: troubles.map(|(path, why)| (path.to_string(), why.to_owned())).collect(),
             busy: self
                 .schedule

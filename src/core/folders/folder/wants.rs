@@ -8,6 +8,7 @@ use crate::backoff;
 use crate::folders::entry::Entry;
 use crate::folders::event::Apply;
 use crate::folders::filter::is_rules_file;
+use crate::folders::git::order::Arrivals;
 use crate::folders::holder::Holder;
 use crate::folders::index::{FolderPath, above, below};
 use crate::folders::layout::Part;
@@ -15,8 +16,8 @@ use crate::folders::member::Priority;
 use crate::folders::requests::Manner;
 use crate::mesh::Time;
 
-/// How long a file waits at most while another path is getting the same content.
-const TWIN_WAIT_MAX: Duration = Duration::from_secs(86_400);
+/// How long a change waits at most for another one.
+const TURN_WAIT_MAX: Duration = Duration::from_secs(86_400);
 /// Files of up to this size are quick to copy and to index. They are fetched first, in the order of their paths, in which
 /// they compress best.
 pub const SMALL_BYTES: u64 = 1 << 20;
@@ -71,6 +72,9 @@ pub(super) struct Want {
     pub failures: u8,
     /// Whether this is a single edit and not part of a large change. It then goes ahead of other wants.
     pub fresh: bool,
+    /// Whether it is half of a move that waits for a program. It needs no holder, and
+    /// nothing replaces it.
+    pub pinned: bool,
     /// Until when it may wait for another want with the same content, once it has begun to.
     twin_deadline: Option<Time>,
 }
@@ -184,6 +188,7 @@ pub(super) struct Wants {
     deleting: usize,
     reverting: usize,
     twins: Twins,
+    arrivals: Arrivals,
     /// Entries that came for a path while its want could not be replaced.
     deferred: BTreeMap<FolderPath, Vec<(Holder, Entry)>>,
 }
@@ -277,6 +282,7 @@ impl Wants {
     /// Adds a want for a path that has none.
     pub fn insert(&mut self, path: FolderPath, entry: Entry, holders: Vec<Holder>, origin: Origin) {
         debug_assert!(!self.all.contains_key(&path), "{path} is wanted already");
+        self.arrivals.count(&path, &entry.kind, true);
         self.reverting += usize::from(origin == Origin::Revert);
         self.rules.extend(is_rules_file(&path).then(|| path.clone()));
         self.all.insert(
@@ -289,6 +295,7 @@ impl Wants {
                 stage: Stage::Ready,
                 failures: 0,
                 fresh: false,
+                pinned: false,
                 twin_deadline: None,
             },
         );
@@ -301,6 +308,7 @@ impl Wants {
         self.unfitting.remove(path);
         self.rules.remove(path);
         let want = self.all.remove(path)?;
+        self.arrivals.count(path, &want.entry.kind, false);
         self.reverting -= usize::from(want.origin == Origin::Revert);
         Some(want)
     }
@@ -392,7 +400,7 @@ impl Wants {
     /// Lets a want wait if another one is getting the same content. Returns whether it does.
     pub fn wait_for_twin(&mut self, path: &FolderPath, now: Time) -> bool {
         let Some(want) = self.all.get_mut(path) else { return false };
-        let until = want.twin_deadline.unwrap_or(now + TWIN_WAIT_MAX);
+        let until = want.twin_deadline.unwrap_or(now + TURN_WAIT_MAX);
         let content = want.entry.kind.content().filter(|_| want.origin == Origin::Remote);
         if now >= until || !content.is_some_and(|content| self.twins.wait_for(content, path)) {
             return false;
@@ -401,6 +409,34 @@ impl Wants {
         let why = "a file with the same content is being fetched".into();
         self.set_stage(path, Stage::Waiting { until, why, passing: true });
         true
+    }
+
+    /// Lets a change of a git repository wait for those that precede it. Returns whether it does.
+    pub fn wait_for_objects(&mut self, path: &FolderPath, now: Time) -> bool {
+        let waits = self.all.get(path).is_some_and(|want| {
+            want.origin == Origin::Remote
+                && want
+                    .holders
+                    .first()
+                    .is_some_and(|one| self.arrivals.holds(path, &want.entry.kind, *one))
+        });
+        if waits {
+            let why = "other files of its git repository must arrive first".into();
+            self.set_stage(path, Stage::Waiting { until: now + TURN_WAIT_MAX, why, passing: true });
+        }
+        waits
+    }
+
+    /// Ends such waits. `midway`: the holders that may have more entries to send. Returns whether any
+    /// has ended.
+    pub fn release_references(&mut self, midway: impl Iterator<Item = Holder>) -> bool {
+        let due = self.arrivals.release(midway);
+        for path in &due {
+            if matches!(self.get(path), Some(Want { stage: Stage::Waiting { .. }, .. })) {
+                self.set_stage(path, Stage::Ready);
+            }
+        }
+        !due.is_empty()
     }
 
     /// Lets the wants begin again whose wait is over.
@@ -509,7 +545,9 @@ impl Wants {
     /// Whether the want of a path must not be replaced by a member's entry.
     pub fn is_fixed(&self, path: &str) -> bool {
         self.get(path).is_some_and(|want| {
-            want.is_applying() || matches!(want.origin, Origin::Restore(_) | Origin::Aside)
+            want.pinned
+                || want.is_applying()
+                || matches!(want.origin, Origin::Restore(_) | Origin::Aside)
         })
     }
 }

@@ -8,6 +8,8 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
 use super::super::database::{Database, holds_pages, is_companion};
+use super::super::git;
+use super::super::git::lock::{Lock, is_being_changed};
 use super::super::guard::link_to_rules;
 use super::super::history::{History, surface};
 use super::super::root::{CASE_CLASH, NO_LINKS, Place};
@@ -20,6 +22,7 @@ use super::{Applier, Done, Failure, USES_MAX};
 use crate::folders::entry::Kind;
 use crate::folders::event::Apply;
 use crate::folders::filter::RULES_FILE;
+use crate::folders::git::{GitFile, is_in_git, is_index};
 use crate::folders::index::is_within;
 use crate::folders::sqlite::{Soundness, database_of};
 use crate::os::{CAPABILITIES, Dir, Meta, is_gone, unless_gone};
@@ -58,6 +61,7 @@ impl Applier<'_> {
                 Ok(Done::default())
             };
         }
+        let _lock = self.lock_for_git(change, &place)?;
         let here = self.check(change, &place, &name)?;
         self.touched.insert(above.to_owned());
         match (here, kind) {
@@ -83,6 +87,28 @@ impl Applier<'_> {
             }
             (None, Kind::Deleted) => Ok(Done::default()),
             (old, _) => self.place(planned, &place, &name, old),
+        }
+    }
+
+    /// Keeps git from overwriting a reference or its index with what it has read before the change.
+    pub(super) fn lock_for_git(
+        &self,
+        change: &Apply,
+        place: &Arc<Place>,
+    ) -> Result<Option<Lock>, Failure> {
+        let is_reference = GitFile::of(&change.path).is_some_and(GitFile::is_reference);
+        if !is_reference || !change.old.has_content() || !is_in_git(&change.path) {
+            return Ok(None);
+        }
+        let name = real(split(&change.path).1);
+        match Lock::take(self.site, place, &name) {
+            Ok(None) if is_being_changed(&place.dir, &name)? => Err(Failure::Changed),
+            Ok(None) => Err(Failure::Refused(
+                "git has locked it; if no git command runs, delete its .lock file",
+            )),
+            // Git cannot write either, and a deletion may make room.
+            Err(error) if crate::os::is_full(&error) => Ok(None),
+            lock => Ok(lock?),
         }
     }
 
@@ -198,6 +224,9 @@ impl Applier<'_> {
         let new_name = location.name(planned);
         let mut displaced = None;
         let placed = (|| {
+            if let Some(content) = change.row.kind().content().filter(|_| is_index(&change.path)) {
+                git::index::remember(self.site, &dir.open_file(&new_name)?, content)?;
+            }
             let open = |old| self.open_outgoing(change, (place, name), &old);
             let outgoing = old.map(open).transpose()?.flatten();
             let mut lease = None;
@@ -310,7 +339,12 @@ impl Applier<'_> {
             // A program has just written to the file. The next scan finds it under its new name.
             return surface((dir, name, meta), place, &change.path);
         }
-        done.stored = Some(History(self.site).put((dir, name, meta), &change.path, self.at_ms)?);
+        let mut meta = *meta;
+        if is_index(&change.path) {
+            git::index::undo_refresh(self.site, change, dir, name)?;
+            meta = dir.stat(name)?;
+        }
+        done.stored = Some(History(self.site).put((dir, name, &meta), &change.path, self.at_ms)?);
         Ok(())
     }
 }

@@ -6,6 +6,7 @@ use std::io::{self, ErrorKind};
 
 use serde::{Deserialize, Serialize};
 
+use super::super::git;
 use super::super::hash::kind_of;
 use super::super::history::History;
 use super::super::partial::partial_name;
@@ -16,6 +17,7 @@ use super::stage::{Role, temporary_name};
 use super::{Applier, Done};
 use crate::folders::entry::{Entry, Kind};
 use crate::folders::event::Apply;
+use crate::folders::git::is_index;
 use crate::folders::history::Fate;
 use crate::folders::index::{Row, Stamp};
 use crate::os::{Dir, unless_gone};
@@ -218,10 +220,26 @@ impl Applier<'_> {
         let Some((meta, place)) = here else {
             return Ok((!change.row.kind().is_live()).then_some(done));
         };
+        let is_refreshed =
+            meta.is_file() && self.is_refresh_of(change.row.kind(), change, (&place.dir, &name))?;
         let made = Some(stamp(&meta)) != change.known
-            && kind_of(&place.dir, &name, &meta)?
-                .is_some_and(|kind| kind.is_like(change.row.kind()));
+            && (is_refreshed
+                || kind_of(&place.dir, &name, &meta)?
+                    .is_some_and(|kind| kind.is_like(change.row.kind())));
         Ok(made.then(|| Done { stamp: Some(stamp(&meta)), ..done }))
+    }
+
+    /// Whether a file is a version of git's index that was refreshed.
+    fn is_refresh_of(
+        &self,
+        version: &Kind,
+        change: &Apply,
+        (dir, name): (&Dir, &[u8]),
+    ) -> io::Result<bool> {
+        let Some(content) = version.content().filter(|_| is_index(&change.path)) else {
+            return Ok(false);
+        };
+        git::index::is_refreshed(self.site, &dir.open_file(name)?, content)
     }
 
     /// Tries again to put away the temporary files of failed changes.
@@ -304,6 +322,8 @@ impl Applier<'_> {
         if role == Role::New && is(change.row.kind()) {
             return self.keep_for_later(change, dir, name);
         }
+        let is_old = is(&change.old)
+            || meta.is_file() && self.is_refresh_of(&change.old, change, (dir, name))?;
         let (above, own_name) = split(&change.path);
         // If its directory has become a file, it goes to the root.
         let place = &unless_gone(self.root.make_place(above, |_, _| {}))?
@@ -315,7 +335,7 @@ impl Applier<'_> {
                 renamed => return renamed,
             }
         }
-        self.retire(change, place, (dir, name, &meta), is(&change.old), done)
+        self.retire(change, place, (dir, name, &meta), is_old, done)
     }
 
     /// Makes a staged file the partial file of its path again, so that it need not be fetched twice. It may also be the

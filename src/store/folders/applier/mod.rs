@@ -166,7 +166,7 @@ impl<'a> Applier<'a> {
             if let Some((next, _)) = changes.peek()
                 && let Some(both) = self.rename(&planned.change, &next.change)
             {
-                results.extend(both.map(Ok));
+                results.extend(both);
                 changes.next();
                 continue;
             }

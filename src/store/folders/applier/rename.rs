@@ -5,8 +5,9 @@ use std::sync::Arc;
 use super::super::database::Database;
 use super::super::root::Place;
 use super::super::stamp::{stamp, stamp_of_placed};
+use super::in_use::Outgoing;
 use super::{Applier, Done, Failure, USES_MAX};
-use crate::folders::event::Apply;
+use crate::folders::event::{Apply, Obstacle};
 use crate::folders::sqlite::may_be_database;
 use crate::pieces::names::real;
 use crate::store::pieces::place::split;
@@ -19,8 +20,12 @@ pub(super) struct Route {
 }
 
 impl Applier<'_> {
-    /// The results of both changes. None if they are no move or it cannot be made; no file has changed then.
-    pub(super) fn rename(&mut self, deletion: &Apply, new: &Apply) -> Option<[Done; 2]> {
+    /// The results of both changes. None if they are no move, or must be made one by one.
+    pub(super) fn rename(
+        &mut self,
+        deletion: &Apply,
+        new: &Apply,
+    ) -> Option<[Result<Done, Obstacle>; 2]> {
         let is_move = new.moved_from.as_ref() == Some(&deletion.path)
             && !deletion.row.kind().is_live()
             && deletion.old == *new.row.kind()
@@ -28,10 +33,16 @@ impl Applier<'_> {
             && new.keep.is_none()
             && new.known.is_none();
         let route = self.route.take();
-        let renamed = is_move.then(|| self.try_rename(deletion, new, route))?;
-        renamed
-            .inspect_err(|why| log::debug!("{} is not renamed directly: {why}", deletion.path))
-            .ok()
+        match is_move.then(|| self.try_rename(deletion, new, route))? {
+            Ok(both) => Some(both.map(Ok)),
+            Err(why @ Failure::InUse(_)) => {
+                Some([(); 2].map(|()| Err(Obstacle::MoveWaits(why.to_string()))))
+            }
+            Err(why) => {
+                log::debug!("{} is not renamed directly: {why}", deletion.path);
+                None
+            }
+        }
     }
 
     fn try_rename(
@@ -42,7 +53,11 @@ impl Applier<'_> {
     ) -> Result<[Done; 2], Failure> {
         self.admit(deletion)?;
         self.admit(new)?;
-        let ((from, old_name), (to, new_name)) = (split(&deletion.path), split(&new.path));
+        let (from, old_name) = split(&deletion.path);
+        let (to, new_name) = split(&new.path);
+        let old_name = real(old_name);
+        let new_name = real(new_name);
+        let database = self.unused_database(deletion)?;
         let mut route = match last {
             Some(last)
                 if last.from.path == from && last.to.path == to && last.renames < USES_MAX =>
@@ -51,26 +66,58 @@ impl Applier<'_> {
             }
             _ => self.open_route(from, to)?,
         };
-        let (old_name, new_name) = (real(old_name), real(new_name));
-        let meta = route.from.dir.stat(&old_name)?;
-        if Some(stamp(&meta)) != deletion.known {
+        let _lock = self.lock_for_git(deletion, &route.from)?;
+        let mut meta = route.from.dir.stat(&old_name)?;
+        let mut is_known = Some(stamp(&meta)) == deletion.known;
+        let mut lease = None;
+        if let Some(outgoing) = &database {
+            if (Database { dir: &route.to.dir, name: &new_name }).has_pages_elsewhere()? {
+                return Err(Failure::Refused("the log of another database is at its new path"));
+            }
+            lease = self.programs.keep_out(self.site, (&route.from, &deletion.path), outgoing)?;
+            let old = Database { dir: &route.from.dir, name: &old_name };
+            is_known = Some(old.stamp(&old.dir.stat(&old_name)?)?) == deletion.known;
+            let has_overlay = old.overlay(&meta)?.is_some();
+            meta = outgoing.absorb_companions(old, &deletion.path)?;
+            if is_known && has_overlay {
+                old.dir.set_modified(&old_name, new.row.entry.modified_ns)?;
+                meta = old.dir.stat(&old_name)?;
+            }
+        }
+        // What was committed while the move waited follows the database.
+        if !is_known && (database.is_none() || !self.root.conditions.doubts.is_empty()) {
             return Err(Failure::Changed);
         }
-        // The companions of a database have its old name, and a program that has it open keeps using that.
-        let (old, new) = (
-            Database { dir: &route.from.dir, name: &old_name },
-            Database { dir: &route.to.dir, name: &new_name },
-        );
-        if old.is_one(&meta)? || may_be_database(meta.bytes) && new.has_pages_elsewhere()? {
-            return Err(Failure::Refused("it is a database"));
-        }
         route.from.dir.rename(&old_name, &route.to.dir, &new_name)?;
-        // If a program has written to the file or replaced it just now, the next scan finds that at the new path.
-        let placed = route.to.dir.stat(&new_name).ok().filter(|now| now.inode == meta.inode);
+        if lease.is_some_and(|lease| lease.is_contested())
+            && route.to.dir.rename(&new_name, &route.from.dir, &old_name).is_ok()
+        {
+            return Err(Failure::in_use());
+        }
+        // If a program has written to the file or replaced it, the next scan finds that at the new path.
+        let placed =
+            route.to.dir.stat(&new_name).ok().filter(|now| is_known && now.inode == meta.inode);
         let stamp = Some(stamp_of_placed(&meta, placed));
         route.renames += 1;
         self.route = Some(route);
         Ok([Done { moved: true, ..Done::default() }, Done { stamp, ..Done::default() }])
+    }
+
+    /// Opens the old file of a move if it may be a database. Fails if a program uses it, because
+    /// SQLite finds the companions by their old path. An idle encrypted database looks like any file.
+    fn unused_database(&mut self, deletion: &Apply) -> Result<Option<Outgoing>, Failure> {
+        if !may_be_database(deletion.old.bytes()) {
+            return Ok(None);
+        }
+        let (above, name) = split(&deletion.path);
+        let name = real(name);
+        let place = self.enter(above, false)?.ok_or(Failure::Changed)?;
+        super::foreign::make_way(self.site, &place, deletion)?;
+        let outgoing = self.open_outgoing(deletion, (&place, &name), &place.dir.stat(&name)?)?;
+        if let Some(outgoing) = &outgoing {
+            self.programs.keep_out(self.site, (&place, &deletion.path), outgoing)?;
+        }
+        Ok(outgoing)
     }
 
     fn open_route(&mut self, from: &str, to: &str) -> Result<Route, Failure> {

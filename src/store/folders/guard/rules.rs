@@ -8,6 +8,7 @@ use super::super::site::{Site, descend, locked};
 use super::Guard;
 use super::kept::WITHHELD_MAX;
 use crate::folders::filter::{Filter, GIT_RULES_FILE, RULES_BYTES_MAX, RULES_FILE, Versions};
+use crate::folders::index::above;
 use crate::folders::scan::Conditions;
 use crate::os::{Dir, Meta, unless_gone};
 use crate::pieces::names::{check_path, portable_path, real};
@@ -69,6 +70,22 @@ impl Site {
         }
     }
 
+    /// Whether git may have written a rule file. It holds a lock meanwhile, and writes its index last.
+    fn may_be_checked_out(&self, path: &str) -> io::Result<bool> {
+        if split(path).1 == GIT_RULES_FILE {
+            return Ok(true);
+        }
+        let written_ns = self.stat(path)?.map(|meta| meta.modified_ns());
+        for git in above(path).chain([""]).map(|directory| join(directory, ".git")) {
+            let Some(meta) = self.stat(&git)? else { continue };
+            // The index of a submodule or a linked work tree is elsewhere.
+            return Ok(!meta.is_dir()
+                || self.stat(&join(&git, "index.lock"))?.is_some()
+                || self.stat(&join(&git, "index"))?.map(|meta| meta.modified_ns()) >= written_ns);
+        }
+        Ok(false)
+    }
+
     /// Takes a rule file as it is on the disk. `dir`: its directory, unless that is gone.
     pub(super) fn observe_rule_file(
         &self,
@@ -78,6 +95,11 @@ impl Site {
     ) -> io::Result<()> {
         let (text, link) = dir.map_or(Ok((None, None)), |dir| self.read_rules(dir, path))?;
         let files = &mut guard.privacy.files;
+        if let Some(text) = text.as_deref().filter(|text| files.is_edited(path, text))
+            && self.may_be_checked_out(path)?
+        {
+            files.distrust(path, text).map_err(io::Error::other)?;
+        }
         if files.observe(path, text.as_deref(), link, boot_ms()).map_err(io::Error::other)? {
             guard.privacy_changed();
             self.mark_rules(guard, path);

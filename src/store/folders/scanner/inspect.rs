@@ -11,12 +11,14 @@ use std::time::Duration;
 use super::super::applier::foreign;
 use super::super::consistent::Original;
 use super::super::database::{Database, Overlay, is_companion, stamp_with};
+use super::super::git;
 use super::super::hash::{self, Piece, PieceHasher};
 use super::super::root::{NO_LINKS, Place, Root};
 use super::super::site::locked;
 use super::super::snapshots::Snapshots;
 use super::super::stamp::{CLOCK_STEP, age, provisional, stamp, unrounded, unsettled};
 use crate::folders::entry::{Content, Kind};
+use crate::folders::git::{GitFile, PACKED_REFS, is_index};
 use crate::folders::index::{FolderPath, Row, Seen, Stamp};
 use crate::folders::layout::FILE_BYTES_MAX;
 use crate::folders::scan::{Damage, Found, Notice, Target};
@@ -198,6 +200,18 @@ impl Inspector<'_> {
                 row.is_some_and(|row| !row.is_tombstone()) && !located.map_or(Ok(false), stays)?;
             return Ok(Step::Done(if ends { Outcome::Companion } else { Outcome::Unreported }));
         }
+        if let Some(file) = GitFile::of(path) {
+            let may_be_packed = match &located {
+                Some((_, meta)) => {
+                    file.name == PACKED_REFS
+                        && row.as_ref().and_then(|row| row.stamp) != Some(stamp(meta))
+                }
+                None => file.branch().is_some() && (is_indexed || row.is_none()),
+            };
+            if may_be_packed && git::branches::unpack(self.root, file.repository)? {
+                return Ok(Step::Done(Outcome::Moving));
+            }
+        }
         let Some((place, meta)) = located else {
             let settling =
                 row.as_ref().is_some_and(|row| row.stray.is_some() && row.stamp.is_none());
@@ -213,14 +227,7 @@ impl Inspector<'_> {
         let overlay = Database { dir: &place.dir, name: &name }.overlay(&meta)?;
         let state = State { target, row, place, name, meta, overlay, has_writer: None };
         if let Some(row) = state.row.as_ref().filter(|row| self.is_as_indexed(&state, row)) {
-            let found = Found {
-                path: target.path.clone(),
-                known: row.stamp,
-                now: Some((row.seen(), state.stamp())),
-                parked: None,
-                damage: None,
-            };
-            return Ok(Step::Done(Outcome::Found { found, linked: false }));
+            return Ok(Step::Done(unchanged(&state, row)));
         }
         if meta.kind == FileType::File {
             return self.open_changed(state);
@@ -251,11 +258,13 @@ impl Inspector<'_> {
 
     /// Whether a path need not be read.
     fn is_as_indexed(&self, state: &State, row: &Row) -> bool {
+        let has_snapshot =
+            || state.known_content().is_some_and(|known| Snapshots(self.root.site).has(known));
         let is_trusted = match state.overlay {
-            Some(_) => {
-                row.kind().content().is_some_and(|content| Snapshots(self.root.site).has(content))
-            }
-            None => !(state.meta.is_file() && (state.target.notice.verify || self.audits)),
+            Some(_) => has_snapshot(),
+            None if !state.meta.is_file() => true,
+            None if state.target.notice.verify || self.audits => false,
+            None => !is_index(&state.target.path) || has_snapshot(),
         };
         is_trusted && row.stamp == Some(state.stamp())
     }
@@ -314,7 +323,8 @@ impl Inspector<'_> {
         let is_resting = snapshots.is_resting(&target.path);
         let is_changing = age(state.modified_ns()) < RESTS_AFTER;
         let in_transaction = state.overlay.as_ref().is_some_and(Overlay::is_journal);
-        let needs_snapshot = state.overlay.is_some() || is_resting.is_some() && is_changing;
+        let needs_snapshot = state.overlay.is_some()
+            || is_resting.is_some() && is_changing && !is_index(&target.path);
         let waits = match needs_snapshot {
             true => is_resting == Some(true),
             false => !target.force && is_being_written(&state),
@@ -391,6 +401,9 @@ impl Inspector<'_> {
 
     /// Reports a hashed file, unless it has changed meanwhile.
     fn hashed(&self, state: State, file: &File, content: Content) -> io::Result<Outcome> {
+        if is_index(&state.target.path) {
+            return self.hashed_index(state, file, content);
+        }
         // A busy file that only grows has the same beginning when it is read again. It is reported with its old stamp, so
         // that the rest follows later.
         let has_only_grown = || {
@@ -415,6 +428,27 @@ impl Inspector<'_> {
             Snapshots(self.root.site).rest(&state.target.path, Duration::ZERO);
         }
         Ok(Outcome::Moving)
+    }
+
+    /// Reports git's index, as unchanged if it was only refreshed.
+    fn hashed_index(&self, state: State, file: &File, content: Content) -> io::Result<Outcome> {
+        if !self.is_unchanged(&state)? {
+            return Ok(Outcome::Moving);
+        }
+        let site = self.root.site;
+        let known = state.known_content();
+        let is_refreshed =
+            known.map_or(Ok(false), |known| git::index::is_refreshed(site, file, known))?;
+        if !is_refreshed {
+            git::index::remember(site, file, content)?;
+        }
+        match &state.row {
+            Some(row) if is_refreshed || known == Some(content) => Ok(unchanged(&state, row)),
+            _ => {
+                let kind = file_kind(&state, content);
+                self.found(state, kind)
+            }
+        }
     }
 
     /// Whether what was read is a state that the file had, and not one in the middle of a transaction.
@@ -504,6 +538,17 @@ impl Inspector<'_> {
 /// The outcome for a file of which no consistent copy could be taken.
 fn inconsistent(state: &State) -> io::Result<Outcome> {
     Ok(if state.database().is_one(&state.meta)? { Outcome::Torn } else { Outcome::Moving })
+}
+
+fn unchanged(state: &State, row: &Row) -> Outcome {
+    let found = Found {
+        path: state.target.path.clone(),
+        known: row.stamp,
+        now: Some((row.seen(), state.stamp())),
+        parked: None,
+        damage: None,
+    };
+    Outcome::Found { found, linked: false }
 }
 
 fn missing(target: &Target, row: Option<Row>) -> Outcome {

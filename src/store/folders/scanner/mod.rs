@@ -16,13 +16,15 @@ use self::lists::{Stamps, Targets};
 use self::lookalikes::Missed;
 use self::privacy::Observed;
 use super::applier::foreign;
+use super::git::lock;
 use super::guard::{Covered, Replaced};
 use super::root::{Place, Root, is_barred};
 use super::site::{Site, locked};
 use super::stamp::{CHANGED, DIRECTORY, stamp};
 use crate::folders::entry::Kind;
 use crate::folders::event::Event;
-use crate::folders::filter::{GIT_RULES_FILE, RULES_FILE};
+use crate::folders::filter::{GIT_RULES_FILE, RULES_FILE, is_git_lock};
+use crate::folders::git::is_index;
 use crate::folders::index::{FolderPath, Row, Stamp, above};
 use crate::folders::scan::{Found, Notice, ScanReport, Scope, Target};
 use crate::folders::sqlite::database_of;
@@ -211,6 +213,9 @@ impl<'a> Scanner<'a> {
         let mut observed = Observed::new();
         for Target { path, notice, force } in targets {
             self.site().skipped.forget(&self.site().path(&path));
+            if path.ends_with(".lock") && is_git_lock(&path) {
+                self.clear_lock(&path);
+            }
             // Its directory may have been left alone until now.
             self.report.rescan |= self.is_rule_file(&path);
             if !above(&path).any(|above| walked.contains(above)) {
@@ -237,6 +242,16 @@ impl<'a> Scanner<'a> {
             self.add_database_of(&path);
         }
         Ok(())
+    }
+
+    fn clear_lock(&mut self, path: &str) {
+        let (above, name) = split(path);
+        let place = self.root.place(above);
+        if let Err(error) = unless_gone(
+            place.and_then(|place| lock::clear_own(self.site(), &place.dir, &real(name))),
+        ) {
+            self.leave_alone(path, &error);
+        }
     }
 
     fn is_rule_file(&self, path: &str) -> bool {
@@ -315,6 +330,7 @@ impl<'a> Scanner<'a> {
                     unless_gone(self.root.enter(place, &path))
                 }
                 Some(meta) if meta.is_file() && self.root.conditions.filter.is_transient(&path) => {
+                    lock::clear_own(site, &place.dir, &name)?;
                     foreign::clear_transient(site, place, &path).map(|()| None)
                 }
                 _ => Ok(None),
@@ -344,7 +360,7 @@ impl<'a> Scanner<'a> {
             }
             // A companion that is in the index has to leave it, even if it is unchanged.
             let is_new = self.unseen.remove(path) != Some(stamp(meta));
-            if is_new || self.verify_all || database_of(path).is_some() {
+            if is_new || self.verify_all || database_of(path).is_some() || is_index(path) {
                 self.add_changed(path);
             }
         }

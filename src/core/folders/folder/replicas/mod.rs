@@ -11,6 +11,7 @@ mod commands;
 mod granting;
 mod paths;
 mod reading;
+mod references;
 mod report;
 
 mod verifying;
@@ -24,6 +25,7 @@ use self::commands::Waiting;
 pub(super) use self::paths::Change;
 use self::paths::Comparison;
 use self::reading::LogView;
+use self::references::References;
 
 use self::verifying::Audit;
 use self::writing::Outgoing;
@@ -312,6 +314,7 @@ pub(super) struct Replica {
     comparison: Comparison,
     outgoing: Outgoing,
     pacing: Pacing,
+    references: References,
     /// The keys of the versions that running restores may fetch.
     listed_keys: BTreeMap<Content, KeyId>,
     audit: Option<Audit>,
@@ -339,6 +342,7 @@ impl Replica {
             comparison: Comparison::default(),
             outgoing: Outgoing::default(),
             pacing: Pacing::new(Budget::REPLICA),
+            references: References::default(),
             listed_keys: BTreeMap::new(),
             audit: None,
             commands: Vec::new(),

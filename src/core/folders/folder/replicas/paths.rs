@@ -118,6 +118,18 @@ impl Comparison {
         self.behind.iter_from("").map(|item| (item.path().into(), time_in(item.value))).collect()
     }
 
+    /// Whether objects of a git repository may have yet to be uploaded.
+    pub fn lacks_objects(&self, repository: &str, folder: &FolderView) -> bool {
+        let objects = format!("{repository}/objects/");
+        let open =
+            self.behind.starting_with(&objects).chain(self.unchecked.starting_with(&objects));
+        self.sweep.is_some()
+            || open.map(|item| item.path()).any(|path| {
+                folder.index.get(&path).is_some_and(|row| row.kind().has_content())
+                    && self.lost.get(&path).or(self.disputed.get(&path)).is_none()
+            })
+    }
+
     pub fn has_uploads(&self) -> bool {
         !self.small.0.is_empty() || !self.large.0.is_empty()
     }
@@ -239,6 +251,9 @@ impl Replica {
             paths.extend(more);
         }
         for path in paths {
+            self.compare_path(folder, &path, is_edit);
+        }
+        for path in self.references.release(|git| self.comparison.lacks_objects(git, folder)) {
             self.compare_path(folder, &path, is_edit);
         }
         if self.comparison.is_done() {

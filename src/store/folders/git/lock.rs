@@ -1,0 +1,66 @@
+//! Git changes a file only while it holds `NAME.lock`. kith does the same.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::super::created::create_whole;
+use super::super::root::Place;
+use super::super::site::{Site, locked};
+use super::super::stamp::age;
+use crate::os::{Dir, unless_gone};
+
+/// The content of kith's locks, by which it knows them after a crash.
+const OWN: &[u8] = b"kith is replacing this file\n";
+/// An older lock is probably left from a crash, or waits for an editor.
+const BRIEF: Duration = Duration::from_secs(10);
+
+/// A lock of kith. It is held only under [`Site::applying`].
+pub struct Lock {
+    place: Arc<Place>,
+    name: Vec<u8>,
+}
+
+fn lock_of(name: &[u8]) -> Vec<u8> {
+    [name, b".lock"].concat()
+}
+
+fn is_own(dir: &Dir, lock: &[u8]) -> io::Result<bool> {
+    let text = unless_gone(dir.open_file(lock).and_then(|file| file.read_at_most(OWN.len() + 1)))?;
+    Ok(text.as_deref() == Some(OWN))
+}
+
+impl Lock {
+    /// Locks a file. None if git has done so.
+    pub fn take(site: &Site, place: &Arc<Place>, name: &[u8]) -> io::Result<Option<Lock>> {
+        let name = lock_of(name);
+        let is_taken = create_whole(site, &place.dir, &name, |file| {
+            file.write_at(OWN, 0).and_then(|()| file.sync())
+        })? || is_own(&place.dir, &name)?;
+        Ok(is_taken.then(|| Lock { place: Arc::clone(place), name }))
+    }
+}
+
+impl Drop for Lock {
+    fn drop(&mut self) {
+        if let Err(error) = self.place.dir.remove_file(&self.name) {
+            log::warn!("the next scan removes a lock in {}: {error}", self.place.path);
+        }
+    }
+}
+
+/// Whether a file has just been locked.
+pub fn is_being_changed(dir: &Dir, name: &[u8]) -> io::Result<bool> {
+    Ok(unless_gone(dir.stat(&lock_of(name)))?.is_some_and(|meta| age(meta.changed_ns()) < BRIEF))
+}
+
+/// Removes a lock if kith has left it behind.
+pub fn clear_own(site: &Site, dir: &Dir, lock: &[u8]) -> io::Result<()> {
+    if lock.ends_with(b".lock") && is_own(dir, lock)? {
+        let _applying = locked(&site.applying);
+        if is_own(dir, lock)? {
+            dir.remove_file(lock)?;
+        }
+    }
+    Ok(())
+}
