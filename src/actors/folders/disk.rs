@@ -187,6 +187,21 @@ impl Folders {
         });
     }
 
+    pub(super) fn exclude(&mut self, folder: FolderId, path: FolderPath, ctx: &mut Context<Self>) {
+        let call = move |store: &FolderStore| store.exclude(&folder, &path);
+        self.ports.writer.lane(folder.0).run(
+            ctx,
+            call,
+            move |actor, excluded, ctx| match excluded {
+                Ok(conditions) => actor.handle_event(Event::Conditions { folder, conditions }, ctx),
+                Err(error) => log::warn!(
+                    "cannot exclude a renamed path of {}: {error}",
+                    actor.name_of(folder)
+                ),
+            },
+        );
+    }
+
     pub(super) fn review(&mut self, folder: FolderId, removed: Removed, ctx: &mut Context<Self>) {
         let call = move |store: &FolderStore| (store.review(&folder, &removed), removed);
         self.ports.looks.lane(folder.0).run(ctx, call, move |actor, (accepted, removed), ctx| {

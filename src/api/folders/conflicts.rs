@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::leftovers::FoundFile;
-use super::merge::{difference, has_content, merge, rebuild};
+use super::merge::{difference, has_content, merge, merge_additions, rebuild};
 use crate::actors::messages::{
     ConflictWanted, Refused, ResolveConflict, RestoreFile, VersionsWanted,
 };
@@ -60,6 +60,8 @@ pub enum Keep {
     Copy,
     /// The changes of both since their common version are merged.
     Merged,
+    /// The same, and where both have added lines at the same place, both additions stay.
+    Both,
 }
 
 /// Body of `POST folders/resolve`.
@@ -91,6 +93,8 @@ enum Unmerged {
     NotText(#[from] NotText),
     #[error("both sides changed the same or adjacent lines")]
     Overlap,
+    #[error("both sides added lines at the same place")]
+    Additions,
     #[error("the history shows no version that both sides started from{0}")]
     NoCommonVersion(String),
     #[error(
@@ -146,10 +150,15 @@ async fn resolve_conflict(
     let resolution = match body.keep {
         Keep::Current => Resolution::Current,
         Keep::Copy => Resolution::Copy,
-        Keep::Merged => Resolution::Merged(merged(&context, &conflict).await?.map_err(|why| {
-            let remedy = "keep one side, or edit the file by hand and then keep it";
-            refusal(&format!("cannot merge {}", body.path), &why, remedy)
-        })?),
+        Keep::Merged | Keep::Both => {
+            Resolution::Merged(merged(&context, &conflict, body.keep).await?.map_err(|why| {
+                let remedy = match why {
+                    Unmerged::Additions => "keep both additions (--keep both), or keep one side",
+                    _ => "keep one side, or edit the file by hand and then keep it",
+                };
+                refusal(&format!("cannot merge {}", body.path), &why, remedy)
+            })?)
+        }
     };
     let Conflict { path, current, copy, state, .. } = conflict;
     let discarded = [
@@ -178,6 +187,7 @@ async fn read(context: &ApiContext, path: &str, what: &str) -> Result<Conflict, 
 async fn merged(
     context: &ApiContext,
     conflict: &Conflict,
+    keep: Keep,
 ) -> Result<Result<String, Unmerged>, Failure> {
     let texts = match &conflict.texts {
         Ok([current, copy]) if current == copy => return Ok(Ok(current.clone())),
@@ -188,7 +198,7 @@ async fn merged(
     let versions =
         ask_patiently(context, "folders", &context.services.folder_versions, message).await?;
     Ok(match versions {
-        Ok(versions) => merge_with(context, conflict, texts, &versions).await,
+        Ok(versions) => merge_with(context, conflict, texts, &versions, keep).await,
         Err(why) => Err(why.into()),
     })
 }
@@ -198,6 +208,7 @@ async fn merge_with(
     conflict: &Conflict,
     texts: [String; 2],
     versions: &Versions,
+    keep: Keep,
 ) -> Result<String, Unmerged> {
     let view = context.view();
     let absent = Vec::from_iter(versions.unasked.iter().map(|id| view.name(id))).join(", ");
@@ -214,7 +225,15 @@ async fn merge_with(
         (None, Some(version)) => fetch(context, conflict, version.number, common).await?,
         (None, None) => return Err(Unmerged::NotStored(absent)),
     };
-    on_disk(move || Ok(merge(&base, &texts))).await?.ok_or(Unmerged::Overlap)
+    on_disk(move || Ok(combine(&base, &texts, keep))).await?
+}
+
+fn combine(base: &str, texts: &[String; 2], keep: Keep) -> Result<String, Unmerged> {
+    if let Some(merged) = merge(base, texts) {
+        return Ok(merged);
+    }
+    let both = merge_additions(base, texts).ok_or(Unmerged::Overlap)?;
+    if keep == Keep::Both { Ok(both) } else { Err(Unmerged::Additions) }
 }
 
 /// Reads a version of a file from the history of this node or of a member.

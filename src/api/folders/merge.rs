@@ -1,6 +1,6 @@
 //! Compares and merges the two texts of a conflict. PURE.
 
-use diffy::{DiffOptions, Line};
+use diffy::{ConflictStyle, DiffOptions, Line, MergeOptions};
 use sha2::{Digest, Sha256};
 
 use crate::folders::entry::Content;
@@ -9,6 +9,8 @@ use crate::folders::entry::Content;
 const HUNKS_MAX: usize = 256;
 /// The search for a common version ends after the work of hashing this many bytes.
 const EFFORT_MAX: usize = 128 << 20;
+/// Maximum length of the markers around a conflict.
+const MARKER_MAX: usize = 1_024;
 /// The effort that each step of the search counts for.
 const STEP_EFFORT: usize = 64;
 
@@ -22,6 +24,34 @@ pub(super) fn difference(current: &str, copy: &str) -> String {
 /// The text with the changes of both sides; none if they overlap.
 pub(super) fn merge(base: &str, [current, copy]: &[String; 2]) -> Option<String> {
     diffy::merge(base, current, copy).ok()
+}
+
+/// As [`merge`], but where both sides have only added lines at the same place, those of the current
+/// file are followed by those of the copy.
+pub(super) fn merge_additions(base: &str, [current, copy]: &[String; 2]) -> Option<String> {
+    let newline = if current.contains("\r\n") { "\r\n" } else { "\n" };
+    let texts = [base, current, copy].map(|text| {
+        let is_ended = text.is_empty() || text.ends_with('\n');
+        format!("{text}{}", if is_ended { "" } else { newline })
+    });
+    // No line of the texts begins like a marker.
+    let lines = texts.iter().flat_map(|text| text.lines());
+    let runs = lines.map(|line| line.bytes().take_while(|byte| b"<|=>".contains(byte)).count());
+    let length = Some(runs.max().unwrap_or(0) + 1).filter(|length| *length <= MARKER_MAX)?;
+    let mut options = MergeOptions::new();
+    options.set_conflict_marker_length(length).set_conflict_style(ConflictStyle::Diff3);
+    let (Ok(marked) | Err(marked)) = options.merge(&texts[0], &texts[1], &texts[2]);
+    let markers = ["<", "|", "=", ">"].map(|sign| sign.repeat(length));
+    let mut merged = String::new();
+    let mut is_in_base = false;
+    for line in marked.split_inclusive('\n') {
+        match markers.iter().find(|marker| line.starts_with(*marker)) {
+            Some(marker) => is_in_base = marker.starts_with('|'),
+            None if is_in_base => return None,
+            None => merged.push_str(line),
+        }
+    }
+    Some(merged)
 }
 
 /// Whether a text has this content.
@@ -43,6 +73,15 @@ pub(super) fn has_content(text: &str, content: Content) -> bool {
 /// If both members of a folder overwrite a file, neither has its old content. But unless their changes overlap, one of
 /// the two texts still has the old lines at each place where they differ.
 pub(super) fn rebuild(texts: &[String; 2], base: Content) -> Option<String> {
+    let beginning = texts[0].get(..base.bytes as usize).filter(|text| has_content(text, base));
+    beginning
+        .map(str::to_owned)
+        .or_else(|| search(texts, base, false))
+        .or_else(|| search(texts, base, true))
+}
+
+/// `additions`: whether both sides may have added lines at the same place.
+fn search(texts: &[String; 2], base: Content, additions: bool) -> Option<String> {
     let mut sections = sections(texts);
     if sections.len() > HUNKS_MAX {
         return None;
@@ -50,10 +89,11 @@ pub(super) fn rebuild(texts: &[String; 2], base: Content) -> Option<String> {
     let mut rest = (0, 0);
     for section in sections.iter_mut().rev() {
         let [one, other] = section.sides.each_ref().map(|side| section.shared.len() + side.len());
-        rest = (rest.0 + one.min(other), rest.1 + one.max(other));
+        let least = if additions { section.shared.len() } else { one.min(other) };
+        rest = (rest.0 + least, rest.1 + one.max(other));
         section.rest = rest;
     }
-    let mut search = Search { base, text: String::new(), effort: 0 };
+    let mut search = Search { base, additions, text: String::new(), effort: 0 };
     search.complete(&sections).then_some(search.text)
 }
 
@@ -91,6 +131,7 @@ struct Search {
     base: Content,
     text: String,
     effort: usize,
+    additions: bool,
 }
 
 impl Search {
@@ -106,7 +147,9 @@ impl Search {
             return false;
         }
         let choices = if section.sides[0] == section.sides[1] { 1 } else { 2 };
-        section.sides[..choices].iter().any(|side| {
+        let neither =
+            (self.additions && section.sides.iter().all(|side| !side.is_empty())).then_some("");
+        section.sides[..choices].iter().map(String::as_str).chain(neither).any(|side| {
             self.text.truncate(start);
             self.text.extend([section.shared.as_str(), side]);
             self.effort += STEP_EFFORT + self.text.len() - start;
@@ -161,5 +204,25 @@ mod tests {
     fn the_difference_has_only_hunks() {
         assert_eq!(difference("a\nb\n", "a\nc\n"), "@@ -1,2 +1,2 @@\n a\n-b\n+c\n");
         assert_eq!(difference("a\n", "a\n"), "");
+    }
+
+    #[test]
+    fn additions_at_the_same_place_are_both_kept_but_changes_of_one_line_are_not() {
+        for [base, current, copy, expected] in [
+            ["a\n", "a\nb\n", "a\nc\n", "a\nb\nc\n"],
+            ["a", "a\r\nb", "a\r\nc", "a\r\nb\r\nc\r\n"],
+            [
+                "a\n=======\nz\n",
+                "a\nb\n=======\nZ\n",
+                "a\n<<<<<<<\n=======\nz\n",
+                "a\nb\n<<<<<<<\n=======\nZ\n",
+            ],
+            ["", "b\n", "c\n", "b\nc\n"],
+        ] {
+            let texts = [current.to_owned(), copy.to_owned()];
+            assert_eq!(rebuild(&texts, content(base)).as_deref(), Some(base));
+            assert_eq!(merge_additions(base, &texts).as_deref(), Some(expected));
+        }
+        assert_eq!(merge_additions("a\n", &["b\n".into(), "c\n".into()]), None);
     }
 }

@@ -356,6 +356,8 @@ pub enum ConflictSide {
     Current,
     /// The conflict copy
     Copy,
+    /// A merge that also keeps the lines that both sides added at the same place
+    Both,
 }
 
 /// The arguments of `folder wait`.

@@ -52,6 +52,7 @@ pub fn resolve(client: &Client, args: &ResolveArgs) -> Result<(), CliError> {
     let keep = match args.keep {
         Some(ConflictSide::Current) => Keep::Current,
         Some(ConflictSide::Copy) => Keep::Copy,
+        Some(ConflictSide::Both) => Keep::Both,
         None if args.merge => Keep::Merged,
         None => {
             let request = op::folder_conflict().with("path", path);

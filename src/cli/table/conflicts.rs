@@ -89,7 +89,7 @@ pub fn resolved(keep: Keep, done: &Resolved) -> String {
     let how = match keep {
         Keep::Current => "discarded the conflict copy of",
         Keep::Copy => "kept the conflict copy as",
-        Keep::Merged => "merged both sides into",
+        Keep::Merged | Keep::Both => "merged both sides into",
     };
     let mut text = format!("{how} {}\n", sentence(&done.path));
     for path in &done.discarded {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::area::{Area, GitSign, git_sign, is_compiled};
 use super::entry::Kind;
 use super::index::{above, fnv1a};
+use super::setbacks::MOVES_AWAITED;
 use super::status::MassChange;
 use crate::mesh::Time;
 
@@ -114,6 +115,8 @@ pub(super) struct Burst {
     lost: BTreeMap<Placed, Loss>,
     /// When files have appeared without a loss. If a directory is renamed during a scan, its new paths may be seen first.
     early: BTreeMap<Placed, Time>,
+    /// The contents that have moved away. A scan may find their path empty first, and then taken.
+    moved: BTreeSet<Placed>,
     areas: Vec<(Area, Tally)>,
     places: BTreeMap<Area, usize>,
     /// The directory of the last change, and its place in `areas`.
@@ -151,6 +154,7 @@ impl Burst {
             counted: BTreeSet::new(),
             lost: BTreeMap::new(),
             early: BTreeMap::new(),
+            moved: BTreeSet::new(),
             areas: Vec::new(),
             places: BTreeMap::new(),
             last_directory: None,
@@ -199,8 +203,12 @@ impl Burst {
         // Programs write a file in several steps, and make temporary ones.
         let is_young = self.early.remove(&placed).is_some_and(|at| now.since(at) < GAP);
         let elsewhere = self.early.range(with_content(placed.0)).next().map(|(file, _)| *file);
-        if is_young && !deleted || elsewhere.is_some_and(|file| self.early.remove(&file).is_some())
-        {
+        if is_young && !deleted || self.moved.contains(&placed) {
+            return false;
+        }
+        if let Some(file) = elsewhere {
+            self.early.remove(&file);
+            self.note_moved(placed);
             return false;
         }
         let is_routine = deleted && (self.rotates(path, placed) || is_young);
@@ -324,6 +332,36 @@ impl Burst {
         }
     }
 
+    fn note_moved(&mut self, placed: Placed) {
+        if self.moved.len() < EARLY_MAX {
+            self.moved.insert(placed);
+        }
+    }
+
+    /// Lets git explain the losses of the repositories that were only renamed.
+    pub fn follow_renames(&mut self, is_renamed: impl Fn(&str) -> bool) {
+        for (area, _) in &self.areas {
+            if let Area::WorkTree(git) | Area::Git(git) = area
+                && is_renamed(git)
+            {
+                self.git_signs.insert(git.clone(), GitSign::Moved);
+            }
+        }
+    }
+
+    /// Puts off the first alert about deletions, because their new paths may be unread.
+    pub fn await_moves(&mut self, now: Time) {
+        if self.review_at <= now
+            && self.alerted == 0
+            && self.is_mass()
+            && !self.is_mass_rewrite()
+            && now.since(self.last_loss) < MOVES_AWAITED
+        {
+            self.extend(now);
+            self.review_at = now + QUIET;
+        }
+    }
+
     /// A lost file does not count after all.
     fn recover(&mut self, placed: Placed) {
         if let Some(loss) = self.lost.remove(&placed) {
@@ -336,9 +374,13 @@ impl Burst {
     /// had no file before.
     pub fn arrived(&mut self, path: &str, kind: &Kind, is_new: bool, now: Time) {
         let placed = (kind.fingerprint(), fnv1a(path.bytes()));
+        self.moved.remove(&placed);
         let elsewhere = || self.lost.range(with_content(placed.0)).next().map(|(lost, _)| *lost);
         if let Some(lost) = self.lost.contains_key(&placed).then_some(placed).or_else(elsewhere) {
             self.recover(lost);
+            if lost != placed {
+                self.note_moved(lost);
+            }
             return self.postpone_review(now + QUIET);
         }
         if self.early.len() < EARLY_MAX {
@@ -449,6 +491,10 @@ impl Burst {
     /// What has been counted so far.
     pub fn change(&self) -> &MassChange {
         &self.change
+    }
+
+    pub fn last_loss(&self) -> Time {
+        self.last_loss
     }
 
     pub fn review_at(&self) -> Time {

@@ -143,6 +143,14 @@ impl Entry {
         (self.kind.is_live(), self.modified_ns, &self.kind, &self.by)
     }
 
+    /// Whether this is an empty file whose author has never seen the other, written one. Older
+    /// versions let the later date win, so [`Entry::judge`] must do the same.
+    pub fn yields_to(&self, written: &Entry) -> bool {
+        self.kind.content().is_some_and(|content| content.bytes == 0)
+            && written.kind.bytes() > 0
+            && self.version.partial_cmp(&written.version).is_none()
+    }
+
     /// This entry, but with the joined version of both entries.
     pub fn over(&self, ours: &Entry) -> Entry {
         Entry { version: self.version.joined(&ours.version), ..self.clone() }

@@ -536,6 +536,13 @@ pub enum Effect {
         /// The [`Conditions::epoch`] that the core knows.
         epoch: u64,
     },
+    /// Exclude a path, because an excluded one was renamed to it. `Conditions` follows.
+    Exclude {
+        /// The folder.
+        folder: FolderId,
+        /// The path.
+        path: FolderPath,
+    },
     /// Change the index on the disk. If what is at the path changes, the history gets a record of the old state.
     Save {
         /// The folder.

@@ -309,6 +309,18 @@ impl Member {
                 .is_none_or(|theirs| !theirs.compared || theirs.echo < self.recheck_probe)
     }
 
+    /// Whether the member has sent all entries that this node lacks, as far as it can tell.
+    pub fn has_sent_all(&self, now: Time) -> bool {
+        !self.is_comparing(now)
+            && !self.is_midway
+            && self.progress.is_none_or(|theirs| theirs.unsent == 0)
+    }
+
+    /// Whether none of the member's changes are settling or held, as far as it can tell.
+    pub fn has_published(&self) -> bool {
+        self.progress.is_none_or(|theirs| theirs.differing == 0)
+    }
+
     /// Number of changes that are not on the member's disk. Zero only if the member has confirmed that.
     pub fn backlog(&self) -> Option<u64> {
         let theirs = self.progress?;

@@ -158,10 +158,10 @@ impl Peer {
         self.open.values().chain(self.filling.iter().map(|(bundle, _)| bundle))
     }
 
-    /// A peer that has timed out gets one request at a time.
+    /// A peer that has timed out gets one request at a time, besides urgent ones.
     fn takes_more(&self, now: Time, manner: Manner) -> bool {
         let (requests, bytes) = if manner == Manner::Urgent { URGENT_ROOM } else { (0, 0) };
-        let most = if self.timeouts > 0 { 1 } else { OPEN_MAX + requests };
+        let most = requests + if self.timeouts > 0 { 1 } else { OPEN_MAX };
         let window = match self.bundle_bytes {
             Some(bundle) if manner != Manner::Urgent => bundle * BUNDLES_OPEN,
             _ => PEER_BYTES_MAX + bytes,

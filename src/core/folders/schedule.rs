@@ -272,6 +272,11 @@ impl Schedule {
         self.running.get(&number).map(|running| running.begun)
     }
 
+    /// Whether a scan that began by this time is still under way. It reports missing paths first.
+    pub fn is_reading_since(&self, at: Time) -> bool {
+        self.running.values().any(|running| running.begun <= at)
+    }
+
     pub fn is_running(&self, number: u64) -> bool {
         self.running.contains_key(&number)
     }

@@ -52,6 +52,18 @@ pub struct FolderState {
     /// What is only on this device. It is saved separately, too.
     #[serde(skip)]
     pub safety: SafetyMemo,
+    /// What is needed to follow renamed directories. It is saved separately, too.
+    #[serde(skip)]
+    pub renames: Renames,
+}
+
+/// What is needed to follow renamed directories.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Renames {
+    /// The hashes of the paths that are or were excluded.
+    pub(super) once_excluded: BTreeSet<u64>,
+    /// Git repositories that have come or gone, each with the date of its creation; oldest first.
+    pub(super) repositories: Vec<(String, i64)>,
 }
 
 /// Ends the alerts about the mass changes of one node whose last file changed in an interval. The times are by that

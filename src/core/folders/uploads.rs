@@ -45,7 +45,36 @@ struct Queue {
 struct Peer {
     urgent: Queue,
     ordinary: Queue,
-    limit: ByteRateLimit,
+    limit: Limit,
+}
+
+/// A limit under which urgent chunks wait only for each other. The others make up for them.
+#[derive(Debug)]
+struct Limit {
+    all: ByteRateLimit,
+    urgent: ByteRateLimit,
+}
+
+impl Limit {
+    fn new(rate: u64) -> Limit {
+        Limit { all: ByteRateLimit::new(rate), urgent: ByteRateLimit::new(rate) }
+    }
+
+    fn configure(&mut self, now: Time, rate: u64) {
+        self.all.configure(now, rate);
+        self.urgent.configure(now, rate);
+    }
+
+    fn of(&self, urgent: bool) -> &ByteRateLimit {
+        if urgent { &self.urgent } else { &self.all }
+    }
+
+    fn take(&mut self, now: Time, bytes: u32, urgent: bool) {
+        self.all.take(now, bytes.into());
+        if urgent {
+            self.urgent.take(now, bytes.into());
+        }
+    }
 }
 
 /// The requests of all peers.
@@ -53,7 +82,7 @@ struct Peer {
 pub(super) struct Uploads {
     peers: BTreeMap<NodeId, Peer>,
     /// The limit for all peers together.
-    limit: ByteRateLimit,
+    limit: Limit,
     per_peer: u64,
     /// The peer for which the last chunk was read.
     last: Option<NodeId>,
@@ -61,7 +90,7 @@ pub(super) struct Uploads {
 
 impl Uploads {
     pub fn new(limits: &Limits) -> Uploads {
-        let limit = ByteRateLimit::new(limits.upload);
+        let limit = Limit::new(limits.upload);
         Uploads { peers: BTreeMap::new(), limit, per_peer: limits.upload_per_peer, last: None }
     }
 
@@ -73,9 +102,9 @@ impl Uploads {
 
     /// The exchange has sent bytes to a peer. The limits here count them, too.
     pub fn given_elsewhere(&mut self, now: Time, peer: &NodeId, bytes: u32) {
-        self.limit.take(now, u64::from(bytes));
+        self.limit.take(now, bytes, false);
         if let Some(peer) = self.peers.get_mut(peer) {
-            peer.limit.take(now, u64::from(bytes));
+            peer.limit.take(now, bytes, false);
         }
     }
 
@@ -92,7 +121,7 @@ impl Uploads {
         if parts.is_empty() || parts.len() > 1 && cost.sum::<u64>() > BUNDLE_BYTES_MAX {
             return out.push(nope(id, request, Reject::OutOfRange));
         }
-        let limit = ByteRateLimit::new(self.per_peer);
+        let limit = Limit::new(self.per_peer);
         let peer = self.peers.entry(id).or_insert_with(|| Peer::new(limit));
         if peer.urgent.waiting.len() + peer.ordinary.waiting.len() >= WAITING_MAX {
             return out.push(nope(id, request, Reject::Busy));
@@ -158,18 +187,17 @@ impl Uploads {
 
     /// Reads as much as lanes and limits allow.
     pub fn read(&mut self, now: Time, out: &mut Vec<Effect>) {
-        while self.limit.ready(now)
-            && let Some(id) = self.next_peer(now)
+        while let Some(id) = self.next_peer(now)
             && let Some(peer) = self.peers.get_mut(&id)
         {
             let urgent = peer.urgent.has_work();
             let queue = if urgent { &mut peer.urgent } else { &mut peer.ordinary };
-            let portion = peer.limit.portion(self.limit.portion(queue.chunk_bytes));
+            let portion = peer.limit.all.portion(self.limit.all.portion(queue.chunk_bytes));
             let Some((request, upload)) = queue.next() else { return };
             let bytes = portion.min(upload.bytes - upload.offset);
             upload.chunk = bytes;
-            peer.limit.take(now, u64::from(bytes));
-            self.limit.take(now, u64::from(bytes));
+            peer.limit.take(now, bytes, urgent);
+            self.limit.take(now, bytes, urgent);
             let (parts, offset) = (upload.parts.clone(), upload.offset);
             out.push(Effect::Read { peer: id, request, parts, offset, bytes, urgent });
             self.last = Some(id);
@@ -178,22 +206,30 @@ impl Uploads {
 
     /// The peer that gets the next chunk. Peers take turns. Otherwise, one of them could use up the limit for all.
     fn next_peer(&self, now: Time) -> Option<NodeId> {
-        let ready = |(_, peer): &(&NodeId, &Peer)| peer.has_work() && peer.limit.ready(now);
+        let ready = |(_, peer): &(&NodeId, &Peer)| {
+            peer.has_work() && self.limits_of(peer).iter().all(|limit| limit.ready(now))
+        };
         let after = self.last.map_or(Bound::Unbounded, Bound::Excluded);
         let next = self.peers.range((after, Bound::Unbounded)).find(ready);
         next.or_else(|| self.peers.iter().find(ready)).map(|(id, _)| *id)
     }
 
+    /// The limits that the next chunk for a peer must pass.
+    fn limits_of<'a>(&'a self, peer: &'a Peer) -> [&'a ByteRateLimit; 2] {
+        [&self.limit, &peer.limit].map(|limit| limit.of(peer.urgent.has_work()))
+    }
+
     /// When a limit lets the next chunk pass.
     pub fn next_wake(&self) -> Option<Time> {
-        let waits = |peer: &&Peer| peer.has_work();
-        let next = self.peers.values().filter(waits).map(|peer| peer.limit.next_at()).min()?;
-        Some(next.max(self.limit.next_at()))
+        let waiting = self.peers.values().filter(|peer| peer.has_work());
+        waiting
+            .filter_map(|peer| self.limits_of(peer).into_iter().map(ByteRateLimit::next_at).max())
+            .min()
     }
 }
 
 impl Peer {
-    fn new(limit: ByteRateLimit) -> Peer {
+    fn new(limit: Limit) -> Peer {
         Peer { urgent: Queue::new(8, AHEAD_BYTES / 8), ordinary: Queue::new(4, CHUNK_BYTES), limit }
     }
 

@@ -86,11 +86,15 @@ impl Version {
 
     /// This version, marked as superseding any copy of `deleted` that a joining member brings.
     pub fn superseding(&self, deleted: &Kind) -> Version {
-        let fingerprints = self.0.iter().filter(|(_, time)| *time == FINGERPRINT).count();
-        if fingerprints >= FINGERPRINTS_MAX || self.0.len() >= AUTHORS_MAX {
+        if self.fingerprints().count() >= FINGERPRINTS_MAX || self.0.len() >= AUTHORS_MAX {
             return self.clone();
         }
         self.joined(&Version::of_unknown_origin(deleted))
+    }
+
+    /// The fingerprints of the contents that this version is known to descend from.
+    pub fn fingerprints(&self) -> impl Iterator<Item = u64> {
+        self.0.iter().filter(|(_, time)| *time == FINGERPRINT).map(|(content, _)| *content)
     }
 
     /// Whether this version descends from `kind`, as far as its fingerprints tell.

@@ -208,6 +208,7 @@ impl Site {
             items.push((Item::Health, encode(&state.health)));
             items.push((Item::Replicas, encode(&state.replicas)));
             items.push((Item::Safety, encode(&state.safety)));
+            items.push((Item::Renames, encode(&state.renames)));
             if !state.removals.is_empty() {
                 items.push((Item::Removals, encode(&state.removals)));
             }

@@ -55,7 +55,8 @@ export function openConflict(copy: string, name: string, changed: () => void): v
       choices.replaceChildren(h("div", { class: "buttons" },
         choice("current", found.current ? "Keep the current file" : "Discard the copy"),
         choice("copy", "Keep the copy"),
-        typeof found.diff === "string" && choice("merged", "Merge both")));
+        typeof found.diff === "string" && choice("merged", "Merge both"),
+        typeof found.diff === "string" && choice("both", "Keep both additions")));
       choices.disabled = false;
     } catch (error) {
       sides.replaceChildren(failureOf(error));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::repositories::Repositories;
 use super::wants::Wants;
 use super::{FolderView, Turn};
 use crate::folders::area::GIT_HEADS;
@@ -51,18 +52,26 @@ pub(super) struct Alerts {
     /// Oldest first.
     changes: Vec<MassChange>,
     agreed: state::Alerts,
+    repositories: Repositories,
 }
 
 impl Alerts {
     /// Takes its share of a saved state.
     pub fn take_from(state: &mut FolderState) -> Alerts {
         let changes = std::mem::take(&mut state.mass_changes);
-        Alerts { changes, agreed: std::mem::take(&mut state.alerts), ..Alerts::default() }
+        let repositories = Repositories(std::mem::take(&mut state.renames.repositories));
+        Alerts {
+            changes,
+            repositories,
+            agreed: std::mem::take(&mut state.alerts),
+            ..Alerts::default()
+        }
     }
 
     pub fn save_to(&self, state: &mut FolderState) {
         state.mass_changes = self.changes.clone();
         state.alerts = self.agreed.clone();
+        state.renames.repositories = self.repositories.0.clone();
     }
 
     pub fn next_review(&self) -> Option<Time> {
@@ -89,13 +98,16 @@ impl Alerts {
         turn: &Turn,
     ) -> bool {
         let (dates, old, new) = ((old.modified_ns, new.modified_ns), &old.kind, &new.kind);
+        self.repositories.note(path, if new.has_content() { dates.1 } else { dates.0 });
         let mut is_mass = false;
         if Burst::is_loss(old, new) {
             let files = folder.index.totals().files;
             let begin = || Burst::new(turn.now, turn.unix_ms, files, turn.label);
             let burst = self.local.get_or_insert_with(begin);
             burst.is_among(files);
-            let exists = |path: &str| shares(folder.index, path);
+            let exists = |path: &str| {
+                shares(folder.index, path) || self.repositories.was_head(path, dates.1, folder)
+            };
             if burst.count(path, (old, new), turn.now, exists) {
                 burst.recall_git_move(path, exists, has_moved(folder.index, folder.wants, dates));
                 burst.authored_ms = turn.unix_ms;
@@ -122,6 +134,14 @@ impl Alerts {
         // Replacing a late change of a removed node is a repair. An alert would offer to bring the damage back.
         let row = folder.index.get(path).filter(|row| folder.late_author(row).is_none());
         let old = row.as_ref().map_or(&Kind::Deleted, Row::kind);
+        let mut versions = [entry].into_iter().chain(row.as_ref().map(|row| &row.entry));
+        if let Some(file) = versions.find(|one| one.kind.has_content()) {
+            self.repositories.note(path, file.modified_ns);
+        }
+        // Later changes of a busy author would make a confirmed deletion part of a new alert.
+        if !entry.kind.is_live() && self.agreed.is_dismissed(&entry.by, entry.version.latest()) {
+            return;
+        }
         let bursts = &mut self.remote;
         // A member chooses the names in its entries, so those beyond the limit share one burst.
         let has_room = bursts.len() < MEMBERS_MAX || bursts.contains_key(&entry.by);
@@ -135,8 +155,11 @@ impl Alerts {
             let begin = || Burst::new(turn.now, turn.unix_ms, files, &entry.by).after(prelude);
             let burst = bursts.entry(by.clone()).or_insert_with(begin);
             burst.is_among(files);
-            let exists =
-                |path: &str| shares(folder.index, path) || folder.wants.get(path).is_some();
+            let exists = |path: &str| {
+                shares(folder.index, path)
+                    || folder.wants.get(path).is_some()
+                    || self.repositories.was_head(path, entry.modified_ns, folder)
+            };
             if burst.count(path, (old, &entry.kind), turn.now, exists) {
                 let dates = (row.entry.modified_ns, entry.modified_ns);
                 burst.recall_git_move(path, exists, has_moved(folder.index, folder.wants, dates));
@@ -146,6 +169,14 @@ impl Alerts {
         if let Some(burst) = bursts.get_mut(&by).filter(|_| entry.kind.has_content()) {
             burst.arrived(path, &entry.kind, !old.has_content(), turn.now);
         }
+    }
+
+    /// Whether the changes on this disk are a mass change that nothing explains.
+    pub fn is_alarming(&mut self, folder: &FolderView) -> bool {
+        self.local.as_mut().is_some_and(|burst| {
+            burst.follow_renames(|git| self.repositories.is_renamed(git, folder));
+            burst.is_alarming()
+        })
     }
 
     /// Records the mass changes among the bursts that are due, or among all of them.
@@ -163,6 +194,7 @@ impl Alerts {
             if !all && burst.review_at() > turn.now {
                 return true;
             }
+            burst.follow_renames(|git| self.repositories.is_renamed(git, folder));
             if busy && burst.is_mass() {
                 burst.extend(turn.now);
             }

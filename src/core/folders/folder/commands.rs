@@ -118,6 +118,12 @@ impl Folder {
 
     /// Records the mass changes among the bursts that are due, or among all of them.
     pub(super) fn review_bursts(&mut self, all: bool, turn: &mut Turn) {
+        if let Some(burst) = &mut self.alerts.local
+            && (self.schedule.setbacks.may_hide_moves()
+                || self.schedule.is_reading_since(burst.last_loss()))
+        {
+            burst.await_moves(turn.now);
+        }
         if self.alerts.review(all, self.settling.is_mass(), &view!(self), turn) {
             self.save_state_now(turn);
         }
@@ -128,6 +134,16 @@ impl Folder {
         self.review_bursts(true, turn);
         self.alerts.end(|_| true, turn);
         self.state_changed(turn.now);
+    }
+
+    /// Tells all members that the user has confirmed the changes that this turn publishes.
+    pub(super) fn dismiss_confirmed(&mut self, turn: &mut Turn) {
+        let by = turn.label.clone();
+        self.dismiss_everywhere(|change| change.by == *by, turn);
+        self.add_dismissals(
+            &[Dismissal { by, from_ms: turn.unix_ms, until_ms: turn.unix_ms }],
+            turn,
+        );
     }
 
     /// Ends the selected alerts on all members. Returns their number.

@@ -7,11 +7,12 @@
 //! - `removals` reports what removed nodes have changed, and `upkeep` removes what is not needed
 //!   any more.
 //!
-//! Five parts are types of their own. They read the folder through a [`FolderView`], and say what
+//! Six parts are types of their own. They read the folder through a [`FolderView`], and say what
 //! it must do; `commands`, `replicating` and `scanning` do that.
 //!
 //! - [`Alerts`] reports mass changes.
 //! - [`Damages`] finds damaged files.
+//! - [`Exclusions`] lets exclusions follow renames.
 //! - [`Exposure`] follows what is only on this device.
 //! - [`Restores`] lists and restores versions.
 //! - [`Replicas`] syncs with the encrypted replicas.
@@ -24,6 +25,7 @@ mod commands;
 mod conflicts;
 mod contacts;
 mod damage;
+mod exclusions;
 mod exposure;
 mod fetcher;
 mod members;
@@ -33,6 +35,7 @@ mod puller;
 mod removals;
 mod replicas;
 mod replicating;
+mod repositories;
 mod restoring;
 mod scanning;
 mod status;
@@ -53,6 +56,7 @@ pub(super) use self::access::{own_role, restriction};
 use self::alerts::Alerts;
 use self::contacts::News;
 use self::damage::Damages;
+use self::exclusions::Exclusions;
 use self::exposure::Exposure;
 pub(super) use self::fetcher::Miss;
 use self::moves::Moves;
@@ -234,6 +238,7 @@ pub(super) struct Folder {
     removals: Removals,
     alerts: Alerts,
     damage: Damages,
+    exclusions: Exclusions,
     exposure: Exposure,
     restores: Restores,
     pub replicas: Replicas,
@@ -283,6 +288,7 @@ impl Folder {
             joining: state.members.is_empty(),
             alerts: Alerts::take_from(&mut state),
             damage: Damages::take_from(&mut state),
+            exclusions: Exclusions::take_from(&mut state),
             state,
             save_at: first_start.then_some(now),
             saved_at: None,
@@ -359,6 +365,7 @@ impl Folder {
             self.join(turn);
             self.tend_replicas(turn);
             self.advance_jobs(turn);
+            self.follow_exclusions(turn);
             self.pull(turn);
             self.recover_from_overrun(turn);
             self.keep_up(turn);
@@ -398,6 +405,7 @@ impl Folder {
                     self.schedule.next_wake(),
                     self.wants.next_retry(now),
                     self.moves.next_wake(now),
+                    self.exclusions.next_wake(now),
                     self.upkeep.next_wake(),
                     self.alerts.next_review(),
                     self.damage.next_wake(now),
@@ -492,6 +500,7 @@ impl Folder {
         let mut state = Box::new(self.state.clone());
         self.alerts.save_to(&mut state);
         self.damage.save_to(&mut state);
+        self.exclusions.save_to(&mut state);
         self.exposure.save_to(&mut state, turn.unix_ms);
         turn.out.push(Effect::SaveState { folder: self.id, state });
     }

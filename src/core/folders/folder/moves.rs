@@ -104,9 +104,15 @@ impl Folder {
     }
 
     /// Notes a new want of a member's entry. Deletions come before the files that they may be paired with.
-    pub(super) fn note_move(&mut self, path: &FolderPath, entry: &Entry, now: Time) {
+    /// Returns the old path, if this is the new one of a move.
+    pub(super) fn note_move(
+        &mut self,
+        path: &FolderPath,
+        entry: &Entry,
+        now: Time,
+    ) -> Option<FolderPath> {
         if is_rules_file(path) {
-            return;
+            return None;
         }
         let moves = &mut self.moves;
         if !entry.kind.is_live() {
@@ -117,12 +123,15 @@ impl Folder {
         } else if entry.kind.content().is_some()
             && let Some(paths) = moves.departing.get_mut(&key(entry))
         {
-            moves.pairs.extend(paths.pop_front().map(|from| (from, path.clone())));
+            let from = paths.pop_front()?;
+            moves.pairs.push_back((from.clone(), path.clone()));
             if paths.is_empty() {
                 moves.departing.remove(&key(entry));
             }
             moves.latest = Some(now + WAIT_MAX);
+            return Some(from);
         }
+        None
     }
 
     /// Keeps both halves of a move together until a program has closed the file, or ends that.

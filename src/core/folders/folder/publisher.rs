@@ -408,10 +408,14 @@ impl Folder {
         if self.index.strays().is_empty() && std::mem::take(&mut self.state.awaiting_confirmation) {
             self.state_changed(turn.now);
         }
+        let may_be_moves = self.settling.mass
+            && !self.settling.departed.is_empty()
+            && self.schedule.setbacks.may_hide_moves();
         let due = match Vec::from_iter(self.settling.times())[..] {
             // Further deletions, or the new names of moved files, may be among the files that are being read.
             [quiet, latest] => {
-                latest <= turn.now || quiet <= turn.now && self.schedule.has_read(quiet)
+                latest <= turn.now
+                    || quiet <= turn.now && self.schedule.has_read(quiet) && !may_be_moves
             }
             _ => false,
         };
@@ -420,7 +424,7 @@ impl Folder {
         }
         self.settling = Settling { warned: self.settling.warned, ..Settling::default() };
         if self.confirm_deletes
-            && self.alerts.local.as_ref().is_some_and(Burst::is_alarming)
+            && self.alerts.is_alarming(&view!(self))
             && !self.index.strays().is_empty()
         {
             self.state.awaiting_confirmation = true;
@@ -493,6 +497,9 @@ impl Folder {
         }
         // Unlike a revert, this also accepts unreadable files. Those that wait to be hashed stay suspect.
         self.suspects.accept_unreadable();
+        if others_are_held {
+            self.dismiss_confirmed(turn);
+        }
         self.dismiss_alerts(turn);
         self.end_hold(turn);
         count

@@ -28,8 +28,19 @@ impl Folder {
         if !entry.is_valid() || check_path(path).is_err() {
             return;
         }
+        // A replica offers nothing that is ignored, so it cannot show that an excluded path is gone.
+        let may_rename = peer.member().is_some_and(|id| self.view().may_write(&id));
         if self.view().is_ignored(path, entry.kind == Kind::Directory) {
             self.declines |= entry.kind.has_content();
+            if may_rename {
+                self.exclusions.note_ignored(path, &entry, &view!(self));
+            }
+            return;
+        }
+        if may_rename && self.exclusions.note_offered(path, &entry, &view!(self), turn.now) {
+            self.drop_held_wants(turn);
+        }
+        if self.exclusions.holds(path) {
             return;
         }
         let path: FolderPath = path.into();
@@ -68,7 +79,12 @@ impl Folder {
                     {
                         self.upkeep.deleted_by(&peer.device(), &path);
                     }
-                    self.note_move(&path, &entry, turn.now);
+                    if let Some(from) = self.note_move(&path, &entry, turn.now)
+                        && may_rename
+                        && self.exclusions.note_move(&from, &path, &view!(self), turn.now)
+                    {
+                        self.drop_held_wants(turn);
+                    }
                     self.wants.insert(path, entry, vec![*peer], Origin::Remote);
                 }
             }
@@ -236,8 +252,15 @@ impl Folder {
         if self.is_obsolete(path) || want.origin == Origin::Aside {
             return self.drop_want(path, turn);
         }
-        if let Some(row) = self.index.get(path).filter(|row| self.has_come_back(row, want, turn)) {
-            let row = Row::new(turn.entry(&want.entry.version, row.seen()), row.stamp);
+        if let Some(row) = self
+            .index
+            .get(path)
+            .filter(|row| self.has_come_back(row, want, turn) || self.would_be_emptied(row, want))
+        {
+            let row = Row::new(
+                turn.entry(&want.entry.version.joined(&row.entry.version), row.seen()),
+                row.stamp,
+            );
             self.drop_want(path, turn);
             return self.put(path, row, turn);
         }
@@ -294,6 +317,14 @@ impl Folder {
             }
             _ => self.apply_from(path, moved_from, turn),
         }
+    }
+
+    /// Whether a member's empty file would displace a written one.
+    fn would_be_emptied(&self, row: &Row, want: &Want) -> bool {
+        want.origin == Origin::Remote
+            && !self.receive_only
+            && row.stray.is_none()
+            && want.entry.yields_to(&row.entry)
     }
 
     /// Whether a file came back after this node had deleted it. The node has lost its index since, but its directory was

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::damage::Finding;
 use super::suspects::Unread;
+use super::view::view;
 use super::wants::{Origin, Stage};
 use super::{Folder, Phase, Turn};
 use crate::folders::contact::Urgency;
@@ -312,6 +313,9 @@ impl Folder {
         }
         if old.as_ref().is_none_or(|old| old.filter != new.filter) {
             self.declines = false;
+            if self.exclusions.follow_filter(&view!(self)) {
+                self.state_changed(turn.now);
+            }
             self.replicas.touch_all();
             self.park_ignored(turn);
             if old.is_some() {
@@ -342,6 +346,28 @@ impl Folder {
         }
         for path in &rows {
             self.park(path, turn);
+        }
+    }
+
+    /// Lets exclusions follow the members' renames.
+    pub(super) fn follow_exclusions(&mut self, turn: &mut Turn) {
+        let errands = self.exclusions.advance(&view!(self), turn.now);
+        if errands.recheck {
+            self.replicas.touch_all();
+            self.recheck(turn);
+        }
+        turn.out.extend(
+            errands.exclude.into_iter().map(|path| Effect::Exclude { folder: self.id, path }),
+        );
+    }
+
+    /// Gives up the members' changes that an exclusion may be about to cover.
+    pub(super) fn drop_held_wants(&mut self, turn: &mut Turn) {
+        let held = self.wants.iter().filter(|(path, want)| {
+            want.origin == Origin::Remote && !want.is_applying() && self.exclusions.holds(path)
+        });
+        for path in Vec::from_iter(held.map(|(path, _)| path.clone())) {
+            self.drop_want(&path, turn);
         }
     }
 

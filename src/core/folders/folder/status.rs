@@ -93,7 +93,9 @@ impl Folder {
 
     /// Number of changes that this node knows of and has not finished.
     pub(super) fn wanted_here(&self) -> usize {
-        self.wants.len().max(usize::from(self.limit_reached || self.upkeep.is_pruning()))
+        self.wants.len().max(usize::from(
+            self.limit_reached || self.upkeep.is_pruning() || self.exclusions.is_pending(),
+        ))
     }
 
     /// The newest files come first, because a revert discards their content.

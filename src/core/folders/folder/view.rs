@@ -186,6 +186,9 @@ impl<'a> FolderView<'a> {
             Verdict::Keep if self.may_be_ignored(&row.entry) && is_concurrent() => {
                 Verdict::Take { conflict: true }
             }
+            _ if !self.receive_only && row.entry.yields_to(entry) => {
+                Verdict::Take { conflict: false }
+            }
             verdict => verdict,
         }
     }

@@ -11,6 +11,7 @@ use std::sync::Mutex;
 
 use super::root::Place;
 use super::site::{Site, descend, locked};
+use super::sources::open_live;
 use super::tables::{Change, HistoryRow, Source, StoredFile};
 use crate::folders::conflict_path;
 use crate::folders::entry::Content;
@@ -106,9 +107,11 @@ impl StoredFile {
     }
 }
 
-/// The disk space that a file of this length takes. Some file systems report no blocks for any file.
-fn real_size(bytes: u64, stat: impl FnOnce() -> Option<Meta>) -> u64 {
-    let meta = (bytes >= SPARSE_MIN).then(stat).flatten().filter(|meta| meta.allocated > 0);
+/// The disk space that a file of this length takes.
+fn real_size(bytes: u64, open: impl FnOnce() -> io::Result<File>) -> u64 {
+    let Some(Ok(file)) = (bytes >= SPARSE_MIN).then(open) else { return bytes };
+    // Some file systems report no blocks for any file.
+    let meta = file.meta().ok().filter(|meta| meta.allocated > 0 || file.is_hole(0, bytes));
     meta.map_or(bytes, |meta| meta.allocated.min(bytes))
 }
 
@@ -123,7 +126,7 @@ impl History<'_> {
             let stored = change.stored.map(|stored| self.size_of(&change.path, stored));
             let claimed = change.claimed.as_ref().map(|_| {
                 let bytes = change.row().map_or(0, |row| row.kind().bytes());
-                real_size(bytes, || self.0.stat(&change.path).ok().flatten())
+                real_size(bytes, || open_live(self.0, &change.path))
             });
             let mut ledger = locked(&self.0.history.ledger);
             if ledger.touched.len() <= TOUCHED_MAX {
@@ -144,7 +147,7 @@ impl History<'_> {
     /// The disk space that a stored file takes. If it cannot be found, its length counts.
     fn size_of(self, path: &str, stored: StoredFile) -> u64 {
         real_size(stored.bytes, || {
-            self.directory(stored.batch, path, false).ok()?.stat(&real(split(path).1)).ok()
+            self.directory(stored.batch, path, false)?.open_file(&real(split(path).1))
         })
     }
 

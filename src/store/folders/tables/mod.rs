@@ -97,6 +97,8 @@ pub(super) enum Item {
     Replicas = 18,
     /// [`FolderState::safety`].
     Safety = 19,
+    /// [`FolderState::renames`].
+    Renames = 20,
     /// The rule files, the options for ignoring, and how to recognise private files.
     Privacy = 12,
 }
@@ -189,6 +191,7 @@ impl Tables {
         let safety = self.item(id, Item::Safety)?.unwrap_or_default();
         Ok(FolderState {
             safety,
+            renames: self.item(id, Item::Renames)?.unwrap_or_default(),
             replicas,
             removals,
             alerts,

@@ -316,6 +316,7 @@ impl World {
                 Event::Scanned { folder, scan, report }
             }
             Effect::Scan { scan, scope, paced, .. } => return self.scan(i, scan, &scope, &paced),
+            Effect::Exclude { path, .. } => return self.exclude(i, &path),
             Effect::Trust { folder, epoch } => {
                 Event::Conditions { folder, conditions: store.trust(epoch) }
             }

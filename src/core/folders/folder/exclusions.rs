@@ -1,0 +1,241 @@
+//! Lets an exclusion follow a rename on another device.
+//!
+//! This device has no rows for excluded files, but a deletion names the content that it deletes.
+//! If that content appears in a new directory, the directory is not fetched until the members have
+//! sent their entries again. If nothing is left at the excluded path, the new one is excluded, too.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::FolderView;
+use crate::folders::entry::Entry;
+use crate::folders::filter::is_rules_file;
+use crate::folders::index::{FolderPath, above, fnv1a, is_within};
+use crate::folders::member::Member;
+use crate::folders::state::FolderState;
+use crate::mesh::Time;
+
+/// Maximum number of remembered deletions. Any one of a directory is enough.
+const DELETIONS_MAX: usize = 16_384;
+/// Maximum number of renames that are being checked, and of paths that were once excluded.
+const PATHS_MAX: usize = 4_096;
+/// How long members may take to publish the rest of a rename.
+const PUBLISHED_WITHIN: Duration = Duration::from_secs(60);
+/// The pause before members are asked, and before an exclusion is saved again.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// A path that an exclusion may have been renamed to.
+#[derive(Debug)]
+struct Candidate {
+    /// The excluded path or a directory above it, which must turn out to be gone.
+    from: FolderPath,
+    step: Step,
+    since: Time,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    Settling,
+    Asking,
+    Refuted,
+    Excluding,
+}
+
+/// What the folder must do.
+#[derive(Debug, Default)]
+pub(super) struct Errands {
+    /// Have the members send their entries again.
+    pub recheck: bool,
+    pub exclude: Vec<FolderPath>,
+}
+
+/// The renames that may concern excluded paths.
+#[derive(Debug, Default)]
+pub(super) struct Exclusions {
+    /// Deleted paths that are excluded, by the fingerprints of their contents.
+    deleted: BTreeSet<(u64, FolderPath)>,
+    candidates: BTreeMap<FolderPath, Candidate>,
+    /// Pairs of an old and a new path that were no rename.
+    refuted: BTreeSet<(FolderPath, FolderPath)>,
+    /// If such a path is synced, the user has included it.
+    once_excluded: BTreeSet<u64>,
+}
+
+fn excluded<'a>(folder: &FolderView<'a>) -> Option<&'a BTreeSet<String>> {
+    folder.conditions.map(|conditions| &conditions.filter.excluded).filter(|all| !all.is_empty())
+}
+
+/// The new name of a directory, if a path at or below it has been renamed with it.
+fn renamed<'a>(directory: &str, from: &str, to: &'a str) -> Option<&'a str> {
+    to.strip_suffix(from.strip_prefix(directory)?).filter(|new| !new.is_empty())
+}
+
+/// Whether files at or below a path are synced. Rules arrive ahead of the rest of a rename.
+fn has_files(path: &str, folder: &FolderView) -> bool {
+    let mut rows = folder.index.starting_with(path);
+    rows.any(|(file, row)| {
+        is_within(&file, path)
+            && row.kind().has_content()
+            && !is_rules_file(&file)
+            && folder.wants.get(&file).is_none_or(|want| want.entry.kind.is_live())
+    })
+}
+
+impl Exclusions {
+    /// Takes its share of a saved state.
+    pub fn take_from(state: &mut FolderState) -> Exclusions {
+        Exclusions {
+            once_excluded: std::mem::take(&mut state.renames.once_excluded),
+            ..Exclusions::default()
+        }
+    }
+
+    pub fn save_to(&self, state: &mut FolderState) {
+        state.renames.once_excluded = self.once_excluded.clone();
+    }
+
+    /// The filter has changed. Returns whether the state must be saved.
+    pub fn follow_filter(&mut self, folder: &FolderView) -> bool {
+        self.candidates.retain(|path, _| !folder.is_ignored(path, true));
+        let before = self.once_excluded.len();
+        if before > PATHS_MAX {
+            self.once_excluded.clear();
+        }
+        let paths = excluded(folder).into_iter().flatten().take(PATHS_MAX);
+        self.once_excluded.extend(paths.map(|path| fnv1a(path.bytes())));
+        self.once_excluded.len() != before
+    }
+
+    /// Notes a member's entry for a path that is left out.
+    pub fn note_ignored(&mut self, path: &str, entry: &Entry, folder: &FolderView) {
+        if !excluded(folder)
+            .is_some_and(|all| above(path).chain([path]).any(|one| all.contains(one)))
+        {
+            return;
+        }
+        if entry.kind.has_content() {
+            let asking = self.candidates.values_mut().filter(|one| one.step == Step::Asking);
+            asking
+                .filter(|one| is_within(path, &one.from))
+                .for_each(|one| one.step = Step::Refuted);
+        } else if !entry.kind.is_live() {
+            self.deleted.extend(entry.version.fingerprints().map(|content| (content, path.into())));
+            // Fingerprints are random, so an even sample stays.
+            while self.deleted.len() > DELETIONS_MAX {
+                self.deleted.pop_last();
+            }
+        }
+    }
+
+    /// Notes a member's entry for any other path. Returns whether there is a new candidate.
+    pub fn note_offered(
+        &mut self,
+        path: &str,
+        entry: &Entry,
+        folder: &FolderView,
+        now: Time,
+    ) -> bool {
+        let Some(all) = excluded(folder).filter(|_| entry.kind.bytes() > 0) else { return false };
+        let content = entry.kind.fingerprint();
+        let mut same = self
+            .deleted
+            .range((content, FolderPath::default())..)
+            .take_while(|(one, _)| *one == content);
+        let pair = same.find_map(|(_, old)| {
+            let from = all.get(above(old).chain([&**old]).find(|one| all.contains(*one))?)?;
+            Some((from, renamed(from, old, path)?))
+        });
+        pair.is_some_and(|(from, to)| self.propose(from, to, folder, now))
+    }
+
+    /// Notes that a synced file was moved. The directory above an exclusion may have been, although
+    /// no member has the excluded files. Returns whether there is a new candidate.
+    pub fn note_move(&mut self, from: &str, to: &str, folder: &FolderView, now: Time) -> bool {
+        let Some(all) = excluded(folder) else { return false };
+        let mut is_new = false;
+        let pairs = above(from).map_while(|old| Some((old, renamed(old, from, to)?)));
+        if let Some((old, new)) = pairs.last() {
+            // In the order of paths, `0` follows `/`.
+            for path in all.range(format!("{old}/")..format!("{old}0")) {
+                is_new |= self.propose(old, &format!("{new}{}", &path[old.len()..]), folder, now);
+            }
+        }
+        is_new
+    }
+
+    fn propose(&mut self, from: &str, to: &str, folder: &FolderView, now: Time) -> bool {
+        let is_new = self.candidates.len() < PATHS_MAX
+            && !self.holds(to)
+            && !self.once_excluded.contains(&fnv1a(to.bytes()))
+            && !self.refuted.contains(&(from.into(), to.into()))
+            && !folder.is_ignored(to, true)
+            && !has_files(to, folder);
+        if is_new {
+            self.candidates.insert(
+                to.into(),
+                Candidate { from: from.into(), step: Step::Settling, since: now },
+            );
+        }
+        is_new
+    }
+
+    /// Whether a path must not be fetched for now.
+    pub fn holds(&self, path: &str) -> bool {
+        self.is_pending()
+            && above(path).chain([path]).any(|path| self.candidates.contains_key(path))
+    }
+
+    pub fn is_pending(&self) -> bool {
+        !self.candidates.is_empty()
+    }
+
+    /// Takes each candidate to its next step, if it is ready for that.
+    pub fn advance(&mut self, folder: &FolderView, now: Time) -> Errands {
+        let mut errands = Errands::default();
+        let members = || folder.members.values();
+        self.candidates.retain(|to, one| {
+            let waited = now.since(one.since);
+            let next = match one.step {
+                Step::Settling
+                    if waited >= PUBLISHED_WITHIN
+                        || waited >= PAUSE && members().all(Member::has_published) =>
+                {
+                    Step::Asking
+                }
+                Step::Asking
+                    if members().len() == 0
+                        || !members().all(|member| member.has_sent_all(now)) =>
+                {
+                    return true;
+                }
+                Step::Asking if !has_files(&one.from, folder) => Step::Excluding,
+                Step::Asking | Step::Refuted => Step::Refuted,
+                Step::Excluding if waited >= PAUSE => Step::Excluding,
+                Step::Settling | Step::Excluding => return true,
+            };
+            one.step = next;
+            one.since = now;
+            if next == Step::Excluding {
+                errands.exclude.push(to.clone());
+            } else {
+                errands.recheck = true;
+            }
+            if next == Step::Refuted {
+                if self.refuted.len() >= PATHS_MAX {
+                    self.refuted.clear();
+                }
+                self.refuted.insert((one.from.clone(), to.clone()));
+            }
+            next != Step::Refuted
+        });
+        errands
+    }
+
+    pub fn next_wake(&self, now: Time) -> Option<Time> {
+        let times = self
+            .candidates
+            .values()
+            .flat_map(|one| [one.since + PAUSE, one.since + PUBLISHED_WITHIN]);
+        times.filter(|at| *at > now).min()
+    }
+}
