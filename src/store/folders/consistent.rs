@@ -147,7 +147,6 @@ impl Original<'_> {
         let name = self.database().companion(JOURNAL);
         if unless_gone(dir.stat(&name))?.is_none() {
             create_whole(self.site, dir, &name, |journal| {
-                journal.set_owner(&self.file.meta()?)?;
                 journal.set_access(&self.file.access()?, false)
             })?;
         }

@@ -49,7 +49,7 @@ pub(super) enum Written {
 }
 
 /// The metadata of a regular file. A name may be too long to have a companion.
-pub(super) fn regular(dir: &Dir, name: &[u8]) -> io::Result<Option<Meta>> {
+fn regular(dir: &Dir, name: &[u8]) -> io::Result<Option<Meta>> {
     match dir.stat(name) {
         Err(error) if error.kind() == ErrorKind::InvalidFilename => Ok(None),
         meta => Ok(unless_gone(meta)?.filter(|meta| meta.kind == FileType::File)),
@@ -117,6 +117,22 @@ impl Database<'_> {
             }
         }
         Ok(is_database(&main) || self.has_pages_elsewhere()?)
+    }
+
+    /// The names of the companions of a database. Opening it again would break a lease.
+    pub fn companions(self, database: &File) -> io::Result<Vec<Vec<u8>>> {
+        let is_certain =
+            is_database(&database.read_at_most(HEAD_BYTES)?) || self.has_pages_elsewhere()?;
+        let mut names = Vec::new();
+        for ending in COMPANIONS {
+            let name = self.companion(ending);
+            if head(self.dir, &name)?
+                .is_some_and(|own| is_certain || may_be_companion(ending, &own))
+            {
+                names.push(name);
+            }
+        }
+        Ok(names)
     }
 
     /// Whether SQLite would change a file of this name when it opens it.

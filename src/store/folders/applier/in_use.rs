@@ -6,7 +6,7 @@ use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
-use super::super::database::{COMPANIONS, Database, Written, is_companion, regular};
+use super::super::database::{COMPANIONS, Database, Written, is_companion};
 use super::super::history::History;
 use super::super::root::{Place, Root};
 use super::super::site::Site;
@@ -59,20 +59,12 @@ impl Outgoing {
 
     /// Gives a database its committed state, and removes its companions. No program may use it.
     /// Returns its metadata afterwards.
-    pub fn absorb_companions(&self, database: Database, path: &str) -> Result<Meta, Failure> {
+    pub fn absorb_companions(&self, database: Database) -> Result<Meta, Failure> {
         let meta = self.file.meta()?;
         if !self.is_database() {
             return Ok(meta);
         }
-        let mut companions = Vec::new();
-        for ending in COMPANIONS {
-            let name = database.companion(ending);
-            if regular(database.dir, &name)?.is_some()
-                && is_companion(database.dir, &format!("{path}{ending}"))?
-            {
-                companions.push(name);
-            }
-        }
+        let companions = database.companions(&self.file)?;
         let overlay = database.overlay(&meta)?;
         if let Some(overlay) = &overlay {
             // This is what SQLite does. If it is interrupted, the overlay is still there.
@@ -165,7 +157,7 @@ impl Applier<'_> {
         if Some(database.stamp(&meta)?) != change.known {
             return Err(Failure::Changed);
         }
-        outgoing.absorb_companions(database, &change.path)
+        outgoing.absorb_companions(database)
     }
 
     /// Opens the old file of a change. A database with a log is opened for writing, so that it can take the log's pages.

@@ -78,7 +78,7 @@ impl Applier<'_> {
             let old = Database { dir: &route.from.dir, name: &old_name };
             is_known = Some(old.stamp(&old.dir.stat(&old_name)?)?) == deletion.known;
             let has_overlay = old.overlay(&meta)?.is_some();
-            meta = outgoing.absorb_companions(old, &deletion.path)?;
+            meta = outgoing.absorb_companions(old)?;
             if is_known && has_overlay {
                 old.dir.set_modified(&old_name, new.row.entry.modified_ns)?;
                 meta = old.dir.stat(&old_name)?;
