@@ -12,6 +12,7 @@ import json
 import os
 import random
 import select
+import signal
 import sqlite3
 import subprocess
 import sys
@@ -28,6 +29,8 @@ SOURCE_FILES = 150
 PACKAGE_FILES = 200
 SEGMENTS_KEPT = 15
 SHARED = "shared"
+UNCOMMITTED = "uncommitted"
+PLAIN_ENV = {"PATH": os.environ["PATH"], "HOME": os.devnull, "GIT_CONFIG_NOSYSTEM": "1"}
 
 
 @dataclass(frozen=True)
@@ -49,7 +52,7 @@ class Place:
 
 def run(directory: Path, *command: str) -> str:
     """Runs a command without the user's configuration."""
-    env = {"PATH": os.environ["PATH"], "HOME": os.devnull, "GIT_CONFIG_NOSYSTEM": "1", "GIT_OPTIONAL_LOCKS": "0"}
+    env = PLAIN_ENV | {"GIT_OPTIONAL_LOCKS": "0"}
     done = subprocess.run(command, cwd=directory, env=env, capture_output=True, text=True)
     if done.returncode:
         sys.exit(f"{' '.join(command)} has failed in {directory}:\n{done.stdout}{done.stderr}")
@@ -102,6 +105,31 @@ def database(place: Place, journal_mode: str) -> Steps:
         yield place.rng.uniform(0, 3)
 
 
+def renamed(directory: Path) -> Path:
+    """Gives a directory the next number."""
+    name, _, number = directory.name.partition("-")
+    return directory.rename(directory.with_name(f"{name}-{int(number or 0) + 1}"))
+
+
+def killed(place: Place) -> Steps:
+    """Commits a row, and is killed in the next transaction. Its directory is renamed now and then."""
+    directory = place.directory("killed")
+    for number in itertools.count():
+        mode = place.rng.choice(["wal", "delete"])
+        if os.fork() == 0:
+            db = create(directory / f"{mode}.db", mode)
+            with db:
+                db.execute("insert into notes values (?, null)", [str(number)])
+            db.execute("insert into notes values (?, randomblob(200000))", [UNCOMMITTED])
+            os.kill(os.getpid(), signal.SIGKILL)
+        if os.waitstatus_to_exitcode(os.wait()[1]) != -signal.SIGKILL:
+            sys.exit(f"the writer in {directory} has failed")
+        place.record("killed", str(number))
+        yield place.rng.uniform(1, 10)
+        if place.rng.random() < 0.2:
+            directory = renamed(directory)
+
+
 def shared(place: Place) -> Steps:
     """Writes to a database that another machine writes to as well, and takes in the rows of its conflict copies."""
     directory = place.apps / SHARED
@@ -128,27 +156,48 @@ def reader(place: Place) -> Steps:
         yield place.rng.uniform(0, 2)
 
 
-def git(place: Place) -> Steps:
-    """Commits, packs, and switches between two branches that differ in every file."""
+def prompt(place: Place) -> Steps:
+    """Runs `git status` in the other machines' repositories, which may have arrived only in part."""
+    while True:
+        for directory in place.apps.glob("*/git*"):
+            if directory.parent.name != place.name:
+                subprocess.run(["git", "-C", directory, "status"], env=PLAIN_ENV, capture_output=True)
+        yield place.rng.uniform(0, 2)
+
+
+def git(place: Place, roams: bool = False) -> Steps:
+    """Commits, packs, and switches between two branches that differ in every file.
+
+    If it roams, its directory is renamed now and then, and has ignore rules.
+    """
     directory = place.directory("git")
 
     def commit(numbers: list[int]) -> None:
         for number in numbers:
             (directory / f"{number}.c").write_text(place.rng.randbytes(500).hex())
-        run(directory, "git", "add", ".")
+        staged = {f"{number}.c" for number in numbers}
+        run(directory, "git", "add", *staged)
         run(directory, "git", "-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "-qm", "Edit")
+        if wrong := staged ^ set(run(directory, "git", "show", "--format=", "--name-only").split()):
+            sys.exit(f"a commit in {directory} differs from what was staged: {sorted(wrong)}")
         place.record("git", run(directory, "git", "rev-parse", "HEAD"))
 
     run(directory, "git", "init", "-qb", "one")
     run(directory, "git", "config", "gc.auto", "0")
+    if roams:
+        (directory / ".gitignore").write_text(".env\n*.idx\nlogs/\n")
+        (directory / ".git/info/exclude").write_text(".gitignore\n")
+        (directory / ".env").write_text(place.name)
     commit(list(range(SOURCE_FILES)))
     run(directory, "git", "switch", "-qc", "two")
     commit(list(range(SOURCE_FILES)))
     while True:
         yield place.rng.uniform(0.5, 6)
-        action = place.rng.choices(["commit", "switch", "gc"], [14, 5, 1])[0]
+        action = place.rng.choices(["commit", "switch", "gc", "rename"], [14, 5, 1, roams])[0]
         if action == "commit":
             commit(place.rng.sample(range(SOURCE_FILES), 3))
+        elif action == "rename":
+            directory = renamed(directory)
         else:
             run(directory, "git", action, "-q", *(["-"] if action == "switch" else []))
 
@@ -193,7 +242,10 @@ PROGRAMS: dict[str, Callable[[Place], Steps]] = {
     "rollback": lambda place: database(place, "delete"),
     SHARED: shared,
     "reader": reader,
+    "killed": killed,
+    "prompt": prompt,
     "git": git,
+    "roaming": lambda place: git(place, roams=True),
     "npm": npm,
     "recorder": recorder,
 }
@@ -203,7 +255,10 @@ def check(apps: Path, records: Path) -> None:
     """Every database and repository is sound, and has all that was committed. Prints how much that is."""
     for record in sorted(path for path in records.iterdir() if path.is_file()):
         name, program = record.name.split(".")
-        directory = apps / SHARED if program == SHARED else apps / name / program
+        named = [apps / SHARED] if program == SHARED else (apps / name).glob(f"{program}*")
+        directory, *others = (one for one in named if any(path.is_file() for path in one.rglob("*")))
+        if others:
+            sys.exit(f"a rename has split {directory} from {others}")
         if program == "git":
             run(directory, "git", "fsck", "--full", "--strict")
             if changes := run(directory, "git", "status", "--porcelain"):
@@ -212,6 +267,8 @@ def check(apps: Path, records: Path) -> None:
         else:
             found = set().union(*(rows(path) or set() for path in directory.glob("*.db")))
         committed = set(record.read_text().splitlines())
+        if UNCOMMITTED in found:
+            sys.exit(f"{directory} has a row that was never committed")
         if lost := committed - found:
             sys.exit(f"{directory} has lost {sorted(lost)}")
         print(f"{record.name} {len(committed)}")

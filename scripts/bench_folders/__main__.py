@@ -5,6 +5,7 @@ Run it as scripts/bench.sh folders. Both daemons of a pair are on this machine, 
   saved, first, large, rest   over loopback, beside Syncthing
   beside, scanning   a saved file beside SQLite, git, npm and a recorder, and during a first scan
   closed, scrub      a database that is closed; a transfer with and without the scrub (needs faketime)
+  wal, rollback      the disk writes and the age of the copy of a busy database (50 minutes each; only if named)
   home    over a slow line with delay, beside rsync -az and Syncthing
   lan     over an unthrottled link, beside rsync -a followed by sync, and Syncthing
   scale   scan time, sync time and memory with very many files
@@ -177,7 +178,7 @@ def main():
     steps = [name for name in options.WORKLOADS if name not in groups]
     parser.add_argument("--rounds", type=options.positive, default=1, help="rounds of all systems in turns (1)")
     parser.add_argument("--only", default=";".join(systems), help=f"which systems, by commas or semicolons: {'; '.join(systems)} (all)")
-    parser.add_argument("--what", default=",".join(groups),
+    parser.add_argument("--what", default=",".join(name for name in groups if name not in ("wal", "rollback")),
                         help=f"what to measure, by commas: {', '.join(groups)} (all), or single steps: {', '.join(steps)}")
     parser.add_argument("--files", type=int, default=10_000, help="small files that come for the first time (10000)")
     parser.add_argument("--mib", type=int, default=1024, help="size of the large file (1024)")

@@ -1,6 +1,7 @@
 """Folders in which programs work: how long a saved file takes beside them, and what the scrub costs."""
 
 import filecmp
+import itertools
 import os
 import sqlite3
 import statistics
@@ -8,6 +9,7 @@ import subprocess
 import sys
 import time
 from argparse import Namespace
+from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 from typing import Protocol
@@ -22,6 +24,8 @@ SCRIPT = Path(__file__).resolve().parent.parent / "folder_programs.py"
 # These would otherwise rest during most of the measurement.
 PACES = {"git": 5, "npm": 10}
 SAVES = 30
+# The intervals between copies take half an hour to reach their length.
+DATABASE_S = 3_000
 BETWEEN_S = 0.5
 TRANSFERS = 5
 SCRUBBED_FILES, SCRUBBED_MIB = 128, 8
@@ -167,4 +171,48 @@ def scrub(pair: Pair, args: Namespace) -> Rows:
     return {f"{args.mib // 2} MiB, s": plain, "the same during the scrub, s": scrubbing, "ratio": scrubbing / plain}
 
 
-MEASURES = {"beside": beside, "scanning": scanning, "closed": closed, "scrub": scrub}
+def bytes_written(pid: int) -> int:
+    return int(Path(f"/proc/{pid}/io").read_text().split()[9])
+
+
+def newest_row(path: Path) -> float:
+    with closing(sqlite3.connect(f"{path.as_uri()}?immutable=1", uri=True)) as db:
+        return float(db.execute("select max(at) from notes").fetchone()[0])
+
+
+def database(pair: Pair, journal_mode: str) -> Rows:
+    """A database of 200 MB gets ten rows a second. Its writes are counted between the last two copies."""
+    if not isinstance(pair, Kith):
+        return {}
+    begin(pair)
+    here, there = (pair.home / side / "library.db" for side in "ab")
+    with closing(sqlite3.connect(here, timeout=0, isolation_level=None)) as db:
+        db.executescript(f"""pragma journal_mode={journal_mode}; begin; create table filler as select randomblob(2e8);
+            create table notes as select {time.time()} as at; commit; pragma wal_checkpoint(truncate)""")
+        wait(f"{pair.name} to bring the database", lambda: there.exists() and there.stat().st_size > 2e8)
+        copies: list[tuple[float, list[int]]] = []
+        newest = time.time()
+        end = newest + DATABASE_S
+        age, date = 0.0, 0
+        while (now := time.time()) < end:
+            db.execute("insert into notes values (?)", [now])
+            age = max(age, now - newest)
+            if date != (date := there.stat().st_mtime_ns):
+                newest = newest_row(there)
+                copies.append((now, [bytes_written(pid) for pid in pair.pids()]))
+            time.sleep(0.1)
+    rows = {f"busy database, {journal_mode}: oldest copy, min": age / 60}
+    for (begun, before), (ended, after) in itertools.pairwise(copies[-2:]):
+        for side, old, new in zip(("sender", "receiver"), before, after, strict=True):
+            rows[f"busy database, {journal_mode}: {side}, GiB a day"] = (new - old) / (ended - begun) * 86_400 / 2**30
+    return rows
+
+
+MEASURES: dict[str, Callable[[Pair, Namespace], Rows]] = {
+    "beside": beside,
+    "scanning": scanning,
+    "closed": closed,
+    "wal": lambda pair, _: database(pair, "wal"),
+    "rollback": lambda pair, _: database(pair, "delete"),
+    "scrub": scrub,
+}

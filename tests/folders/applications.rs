@@ -18,19 +18,19 @@ const SHELL: &str = "import sqlite3, sys
 db = sqlite3.connect(sys.argv[1], isolation_level=None)
 for line in sys.stdin: print((db.execute(line).fetchone() or [''])[0], flush=True)
 db.close()";
-const INSERT: &str = "insert into t values (randomblob(40000))";
+pub const INSERT: &str = "insert into t values (randomblob(40000))";
 
 /// A program that has a database of a folder open.
-struct Program(Child);
+pub struct Program(Child);
 
 impl Program {
-    fn open(machine: &Machine, path: &str) -> Program {
+    pub fn open(machine: &Machine, path: &str) -> Program {
         let mut python = Command::new("python3");
         python.args(["-c", SHELL]).arg(machine.path(path));
         Program(python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("python3"))
     }
 
-    fn create(machine: &Machine, path: &str, journal_mode: &str) -> Program {
+    pub fn create(machine: &Machine, path: &str, journal_mode: &str) -> Program {
         let mut program = Program::open(machine, path);
         program.run(&format!("pragma journal_mode={journal_mode}"));
         program.run("create table t (b)");
@@ -38,14 +38,14 @@ impl Program {
     }
 
     #[track_caller]
-    fn run(&mut self, statement: &str) -> String {
+    pub fn run(&mut self, statement: &str) -> String {
         writeln!(self.0.stdin.as_mut().expect("piped"), "{statement}").expect("it runs");
         let mut line = String::new();
         BufReader::new(self.0.stdout.as_mut().expect("piped")).read_line(&mut line).expect("text");
         line.strip_suffix('\n').unwrap_or_else(|| panic!("{statement} has failed")).to_owned()
     }
 
-    fn crash(mut self) {
+    pub fn crash(mut self) {
         self.0.kill().expect("it runs");
     }
 }
@@ -59,7 +59,7 @@ impl Drop for Program {
 
 /// The number of rows in a database, which must be sound.
 #[track_caller]
-fn rows(machine: &Machine, path: &str) -> usize {
+pub fn rows(machine: &Machine, path: &str) -> usize {
     let mut program = Program::open(machine, path);
     assert_eq!(program.run("pragma integrity_check"), "ok");
     program.run("select count(*) from t").parse().expect("a number")

@@ -93,3 +93,25 @@ fn a_merge_fetches_the_common_version_from_a_member() {
     assert_eq!(converge(&[&lap, &desk, &nas])["list"], "A\nb\nC\nd\nE\n");
     assert!(!lap.path(".kith/merge").exists());
 }
+
+#[test]
+fn two_additions_can_both_be_kept_even_if_the_rules_allow_only_the_file_itself() {
+    let [desk, lap] = sharing(["desk", "lap"]);
+    desk.write(".kithignore", "*\n!.kithignore\n!todo\n");
+    desk.write("todo", "milk\n");
+    sync(&[&desk, &lap]);
+    diverge(&lap, &desk, &[("todo", "milk\ntea\n", "milk\nrice\n")]);
+    assert_eq!(converge(&[&lap, &desk]).len(), 3);
+    refused(&desk, &["notes/todo", "--merge"], "--keep both");
+    desk.folder(&["resolve", "notes/todo", "--keep", "both"]);
+    assert_eq!(converge(&[&desk, &lap])["todo"], "milk\nrice\ntea\n");
+}
+
+#[test]
+fn an_empty_new_file_does_not_displace_a_written_one() {
+    let [desk, lap] = sharing(["desk", "lap"]);
+    diverge(&lap, &desk, &[("today", "written", "")]);
+    assert_eq!(texts(&converge(&[&lap, &desk])), ["written"]);
+    desk.write("today", "");
+    assert_eq!(texts(&converge(&[&desk, &lap])), [""]);
+}

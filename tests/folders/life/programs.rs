@@ -1,5 +1,5 @@
 //! Real programs work in the folder on two machines, while daemons stop, crash and hang, and disks fail. All machines
-//! keep opening the databases.
+//! keep opening the databases, and run `git status` in the repositories of the others.
 
 use std::fs;
 use std::path::Path;
@@ -14,7 +14,7 @@ use super::{LAP, Life, NAS, judge, live};
 use crate::folders::machine::{Machine, list, noise, sync, walk};
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/folder_programs.py");
-const WRITERS: [&str; 6] = ["wal", "rollback", "shared", "git", "npm", "recorder"];
+const WRITERS: [&str; 7] = ["wal", "rollback", "killed", "shared", "roaming", "npm", "recorder"];
 const DESK: usize = 0;
 const DOCUMENTS: u64 = 150;
 
@@ -85,12 +85,15 @@ impl Life {
     }
 
     fn work(&mut self, seed: u64, duration: Duration) {
+        for machine in &self.machines {
+            machine.folder(&["set", "notes", "--gitignore", "true"]);
+        }
         self.write_documents(1);
         sync(&self.machines.each_ref());
         let records = self.machines[NAS].at("records");
         fs::create_dir(&records).expect("made");
         let writers = [DESK, LAP].into_iter().flat_map(|i| WRITERS.map(|program| (program, i)));
-        let all = writers.chain((0..3).map(|i| ("reader", i)));
+        let all = writers.chain((0..3).flat_map(|i| [("reader", i), ("prompt", i)]));
         let start =
             |(program, i): (_, usize)| Program::start(program, &self.machines[i], &records, seed);
         let mut programs: Vec<Program> = all.map(start).collect();
@@ -111,7 +114,7 @@ impl Life {
         self.machines.iter().for_each(await_alert);
         drop(programs);
         judge::judge_files(self);
-        self.check_work(&records, 8);
+        self.check_work(&records, 10);
     }
 
     /// Upgrades the machines in a random order. No database is opened on two of them, because
@@ -152,6 +155,14 @@ impl Life {
         conflicts.retain(|(name, _)| is_conflict(name) && !name.starts_with("apps/shared/"));
         assert!(conflicts.is_empty(), "one writer has caused conflicts: {conflicts:#?}");
         for machine in &self.machines {
+            let own = format!("apps/{}/", machine.label);
+            assert!(
+                walk(&machine.path(""))
+                    .iter()
+                    .all(|(name, _)| !name.ends_with(".env") || name.starts_with(&own)),
+                "{} has an ignored file of another machine",
+                machine.label
+            );
             let script = format!("python3 '{SCRIPT}' check \"$PWD/notes\" '{}'", records.display());
             let counts = machine.sh(&script);
             assert_eq!(

@@ -56,6 +56,16 @@ fn a_sparse_version_counts_with_its_real_size() {
 }
 
 #[test]
+fn a_version_that_is_one_hole_takes_no_room() {
+    let bench = Bench::new();
+    fs::File::create(bench.path("disk")).unwrap().set_len(4 << 20).unwrap();
+    bench.index();
+    bench.receive("disk", "second");
+    let usage = bench.tidy();
+    assert!(usage.versions == 1 && usage.bytes < 1 << 20, "{usage:?}");
+}
+
+#[test]
 fn a_late_write_to_a_replaced_file_comes_back_even_in_a_purge() {
     let bench = Bench::new();
     bench.write("x", "start");

@@ -208,3 +208,17 @@ fn a_database_with_a_hot_journal_is_reported_as_torn() {
     assert_eq!((found.len(), report.torn.len()), (1, 0));
     assert_eq!(bench.store.activity(&bench.id), [None, None]);
 }
+
+#[test]
+fn a_file_that_was_read_under_a_writer_is_read_again_and_never_taken_for_damaged() {
+    let bench = Bench::new();
+    bench.write("data", "draft");
+    let writer = fs::File::options().write(true).open(bench.path("data")).unwrap();
+    bench.index();
+    drop(writer);
+    // To the scanner, this is a write through a map: other content under the same metadata.
+    let row = Row { entry: entry(file(b"other")), ..bench.row("data").unwrap() };
+    bench.store.save(&bench.id, vec![("data".into(), RowUpdate::Put(row), 11)], None).unwrap();
+    let (found, ..) = bench.try_scan(Scope::Full { verify: true }).unwrap();
+    assert_eq!((found.len(), found[0].damage), (1, None));
+}

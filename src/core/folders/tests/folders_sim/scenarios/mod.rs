@@ -11,6 +11,7 @@ mod low_power;
 mod offers;
 mod on_demand;
 mod privacy;
+mod programs;
 mod progress;
 mod removal;
 mod replica_damage;

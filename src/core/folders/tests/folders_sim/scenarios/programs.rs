@@ -1,0 +1,135 @@
+//! Git repositories, renamed directories, and guards that must not overreact.
+
+use kith_folders::folders::event::Command;
+
+use super::{A_WHILE, members, play};
+use crate::world::{SECOND, Setup, World};
+
+fn write_all(world: &mut World, directory: &str, count: usize) {
+    (0..count).for_each(|number| drop(world.write(0, &format!("{directory}/{number}"))));
+}
+
+fn count_in(world: &World, i: usize, directory: &str) -> usize {
+    world.files(i).keys().filter(|path| path.starts_with(directory)).count()
+}
+
+fn is_calm(world: &World) -> bool {
+    world.all().all(|i| world.row(i).alerts.is_empty())
+}
+
+/// Checks a law on every member all the time, until a change has arrived.
+fn watch(world: &mut World, law: impl Fn(&World, usize) -> bool) {
+    for _ in 0..A_WHILE / (SECOND / 100) {
+        world.run_for(SECOND / 100);
+        assert!(world.all().all(|i| law(world, i)));
+        if world.all().all(|i| world.files(i) == world.files(0)) {
+            return;
+        }
+    }
+    panic!("the change has not arrived");
+}
+
+#[test]
+fn objects_arrive_before_their_branch_and_leave_after_their_pack_has_arrived() {
+    play(members(3), |world| {
+        write_all(world, ".git/objects/ab", 70);
+        world.write(0, ".git/refs/heads/main");
+        watch(world, |world, i| {
+            count_in(world, i, ".git/refs") == 0 || count_in(world, i, ".git/objects") == 70
+        });
+        write_all(world, ".git/objects/pack", 2);
+        world.delete(0, ".git/objects/ab");
+        watch(world, |world, i| {
+            count_in(world, i, ".git/objects/ab") == 70
+                || count_in(world, i, ".git/objects/pack") == 2
+        });
+    });
+}
+
+#[test]
+fn a_repository_that_is_checked_out_and_renamed_raises_no_alert_but_a_deleted_one_does() {
+    play(members(2), |world| {
+        for path in ["old/.git/HEAD", "old/.git/description"] {
+            world.write(0, path);
+        }
+        write_all(world, "old", 40);
+        world.wait();
+        world.crash(1, 0);
+        write_all(world, "old", 40);
+        world.write(0, "old/.git/HEAD");
+        world.rename(0, "old", "new");
+        world.wait();
+        world.boot(1);
+        world.wait();
+        assert!(is_calm(world));
+        world.delete(0, "new");
+        world.wait();
+        assert!(world.all().all(|i| world.row(i).alerts.len() == 1));
+    });
+}
+
+#[test]
+fn photos_that_are_renumbered_slowly_raise_no_alert() {
+    play(members(2), |world| {
+        write_all(world, "photos", 40);
+        world.wait();
+        for number in (0..40).rev() {
+            world.rename(0, &format!("photos/{number}"), &format!("photos/{}", number + 1));
+            world.run_for(SECOND / 4);
+        }
+        world.wait();
+        assert!(is_calm(world));
+    });
+}
+
+#[test]
+fn a_confirmed_deletion_alarms_nobody_not_even_a_member_that_was_off() {
+    play(Setup { confirm_deletes: true, ..members(3) }, |world| {
+        write_all(world, "photos", 40);
+        world.wait();
+        world.crash(2, 0);
+        world.delete(0, "photos");
+        world.wait();
+        assert_eq!(count_in(world, 1, "photos"), 40);
+        world.ask(0, Command::Confirm).expect("it runs");
+        world.boot(2);
+        world.wait();
+        assert!(is_calm(world) && count_in(world, 2, "photos") == 0);
+    });
+}
+
+fn exclude_films(world: &mut World) {
+    world.exclude(1, "d/films");
+    world.wait();
+    write_all(world, "d/films", 5);
+    world.wait();
+}
+
+#[test]
+fn an_exclusion_follows_a_rename_until_the_user_includes_the_new_path() {
+    for (from, to, films) in [("d", "video", "video/films"), ("d/films", "movies", "movies")] {
+        play(members(2), move |world| {
+            exclude_films(world);
+            world.crash(1, 0);
+            world.rename(0, from, to);
+            world.wait();
+            world.boot(1);
+            world.wait();
+            assert_eq!((count_in(world, 1, films), world.row(1).wanted), (0, 0));
+            assert!(world.machines[1].store.db.excluded.remove(films));
+            world.restart(1);
+            world.wait();
+            assert_eq!(count_in(world, 1, films), 5);
+        });
+    }
+}
+
+#[test]
+fn a_file_that_is_moved_out_of_an_exclusion_arrives() {
+    play(members(2), |world| {
+        exclude_films(world);
+        world.rename(0, "d/films/1", "tonight/1");
+        world.wait();
+        assert_eq!(count_in(world, 1, "tonight"), 1);
+    });
+}

@@ -1,0 +1,139 @@
+//! SQLite databases that are busy, crashed, encrypted, large or renamed.
+
+use std::io::Write;
+use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
+use std::time::Duration;
+
+use super::applications::{INSERT, Program, rows};
+use super::machine::{converge, mentions, names, running, sharing, sync};
+use crate::common::wait_until;
+
+const FILL: &str = "create table f as select randomblob(12000000)";
+
+#[test]
+#[ignore = "system: needs python3"]
+fn a_crashed_transaction_is_left_out_and_does_not_block_the_next_version() {
+    let [desk, nas] = sharing(["desk", "nas"]);
+    for synchronous in ["full", "off"] {
+        desk.folder(&["pause", "notes"]);
+        let mut program = Program::create(&desk, synchronous, "delete");
+        program.run(&format!("pragma synchronous={synchronous}"));
+        (0..9).for_each(|_| drop(program.run(INSERT)));
+        for statement in
+            ["pragma cache_size=10", "begin", "update t set b = randomblob(50000)", INSERT]
+        {
+            program.run(statement);
+        }
+        program.crash();
+        desk.folder(&["resume", "notes"]);
+        sync(&[&desk, &nas]);
+        assert!(desk.path(&format!("{synchronous}-journal")).exists());
+        assert_eq!(Program::open(&nas, synchronous).run("select sum(length(b)) from t"), "360000");
+        Program::open(&nas, synchronous).run(INSERT);
+        converge(&[&nas, &desk]);
+        assert_eq!(rows(&desk, synchronous), 10);
+    }
+}
+
+#[test]
+#[ignore = "system: needs python3"]
+fn a_database_that_never_rests_is_copied_and_a_program_without_a_timeout_never_fails() {
+    for mode in ["delete", "wal"] {
+        let [desk, nas] = running(["desk", "nas"]);
+        desk.sh("mkdir notes");
+        let mut program = Program::create(&desk, "a.db", mode);
+        for statement in [FILL, "pragma busy_timeout=0", "pragma synchronous=off"] {
+            program.run(statement);
+        }
+        let committed = AtomicUsize::new(0);
+        thread::scope(|scope| {
+            let user = scope.spawn(|| {
+                desk.add(&[]);
+                nas.join(&desk, &[]);
+                wait_until("a copy has arrived", || nas.path("a.db").exists());
+                let before = committed.load(Ordering::SeqCst);
+                desk.wait_for(&[&nas]);
+                assert!(rows(&nas, "a.db") >= before);
+            });
+            while !user.is_finished() {
+                program.run("insert into t values (1)");
+                committed.fetch_add(1, Ordering::SeqCst);
+                thread::sleep(Duration::from_millis(10));
+            }
+        });
+    }
+}
+
+#[test]
+#[ignore = "system: needs python3"]
+fn a_paced_database_is_named_and_is_sent_after_its_program_has_ended() {
+    let [desk, nas] = sharing(["desk", "nas"]);
+    let mut program = Program::create(&desk, "a.db", "delete");
+    program.run(FILL);
+    let mut count = 0;
+    wait_until("a version waits", || {
+        program.run(INSERT);
+        count += 1;
+        thread::sleep(Duration::from_millis(500));
+        let status = desk.status();
+        mentions(&status["busy"], "a.db")
+            && status["scanning"] == false
+            && status["state"] == "scanning"
+    });
+    program.crash();
+    wait_until("the last version has arrived", || {
+        nas.files().get("a.db") == desk.files().get("a.db")
+    });
+    assert_eq!(rows(&nas, "a.db"), count);
+}
+
+#[test]
+#[ignore = "system: needs python3"]
+fn a_rename_waits_for_the_program_and_takes_its_commits_along_even_if_its_author_is_off() {
+    for (mode, rename, new) in [("wal", "old new", "new/a.db"), ("delete", "old/a.db b.db", "b.db")]
+    {
+        let [mut desk, nas] = sharing(["desk", "nas"]);
+        desk.sh("mkdir notes/old");
+        drop(Program::create(&desk, "old/a.db", mode));
+        sync(&[&desk, &nas]);
+        let mut program = Program::open(&nas, "old/a.db");
+        program.run("select * from t");
+        desk.sh(&format!("cd notes; mv {rename}"));
+        nas.until("the rename waits", |status| mentions(status, "has it open"));
+        desk.stop();
+        program.run(INSERT);
+        nas.folder(&["rescan", "notes"]);
+        assert!(!nas.path(new).exists());
+        drop(program);
+        wait_until("it is renamed", || nas.path(new).exists());
+        desk.start();
+        assert_eq!(names(&converge(&[&nas, &desk])), [new]);
+        assert_eq!(rows(&desk, new), 1);
+    }
+}
+
+#[test]
+#[ignore = "system: needs sqlcipher"]
+fn the_companions_of_an_encrypted_database_stay_on_their_device() {
+    const KEY: &str = "pragma key='test'; pragma kdf_iter=10;";
+    let [desk, nas] = sharing(["desk", "nas"]);
+    for mode in ["wal", "persist"] {
+        desk.sh(&format!(
+            "sqlcipher notes/{mode} \"{KEY} pragma journal_mode={mode}; create table t (b)\""
+        ));
+    }
+    let mut sqlcipher = Command::new("sqlcipher");
+    let mut program = sqlcipher
+        .arg(desk.path("wal"))
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .spawn()
+        .unwrap();
+    writeln!(program.stdin.as_mut().unwrap(), "{KEY} select * from t;").unwrap();
+    wait_until("it is open", || desk.path("wal-shm").exists());
+    sync(&[&desk, &nas]);
+    assert_eq!(names(&nas.files()), ["persist", "wal"]);
+    assert!(program.wait().unwrap().success());
+}

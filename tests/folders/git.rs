@@ -1,0 +1,114 @@
+//! Git repositories.
+
+use super::machine::{Machine, converge, mentions, running, sync};
+
+/// Runs a script in the repository. `save NAME` commits a new file.
+#[track_caller]
+fn git(machine: &Machine, script: &str) -> String {
+    machine.sh(&format!(
+        "export HOME=/dev/null GIT_CONFIG_NOSYSTEM=1 EMAIL=test@example.org
+         export GIT_AUTHOR_NAME=test GIT_COMMITTER_NAME=test
+         save() {{ echo $1 >$1; git add $1; git commit -qm $1; }}
+         mkdir -p notes/code; cd notes/code; {script}"
+    ))
+}
+
+/// Two machines with a repository. `setup` follows the arguments of `git init`.
+fn repository(setup: &str) -> [Machine; 2] {
+    let [desk, lap] = running(["desk", "lap"]);
+    git(&desk, &format!("git init -qb main --template= {setup}; save first"));
+    desk.add(&["--gitignore"]);
+    lap.join(&desk, &["--gitignore"]);
+    sync(&[&desk, &lap]);
+    [desk, lap]
+}
+
+#[test]
+#[ignore = "system: needs git"]
+fn reading_a_repository_changes_nothing_on_another_device() {
+    for setup in ["", "--object-format=sha256", "; git config feature.manyFiles true"] {
+        let [desk, mut lap] = repository(setup);
+        let before = desk.files();
+        git(&lap, "git status");
+        assert_ne!(lap.files(), before, "git has refreshed its index");
+        sync(&[&lap, &desk]);
+        assert_eq!(desk.files(), before);
+
+        git(&desk, "save second");
+        sync(&[&desk, &lap]);
+        lap.stop();
+        git(&desk, "save third");
+        git(&lap, "git status");
+        lap.start();
+        converge(&[&lap, &desk]);
+        assert_eq!(git(&desk, "save fourth; git show --format= --name-only"), "fourth\n");
+    }
+}
+
+#[test]
+#[ignore = "system: needs git"]
+fn no_rule_of_git_applies_to_its_own_files() {
+    let [desk, lap] = repository(r"; printf '*.idx\nrelease/\n.*\n' >.gitignore");
+    git(&desk, "git branch release/1; git gc -q");
+    sync(&[&desk, &lap]);
+    assert_eq!(git(&lap, "git fsck --strict; git log --format=%s release/1"), "first\n");
+    git(&lap, "git branch -D release/1");
+    sync(&[&lap, &desk]);
+    assert_eq!(git(&desk, "git branch"), "* main\n");
+}
+
+#[test]
+#[ignore = "system: needs git"]
+fn commits_on_two_devices_stay_reachable_and_the_advice_merges_them() {
+    for [on_desk, on_lap] in [["", ""], ["git gc -q", ""], ["git gc -q", "git gc -q"]] {
+        let [desk, mut lap] = repository("");
+        lap.stop();
+        git(&desk, &format!("save desk; {on_desk}"));
+        git(&lap, &format!("save lap; {on_lap}"));
+        lap.start();
+        sync(&[&desk, &lap]);
+        sync(&[&desk, &lap]);
+        for machine in [&desk, &lap] {
+            assert_eq!(
+                git(machine, "git fsck >&2; git log --branches --format=%s | sort"),
+                "desk\nfirst\nlap\n"
+            );
+            assert!(mentions(&machine.status(), "two devices have committed to main"));
+        }
+        git(
+            &desk,
+            "b=$(git branch --list '*.conflict-*'); git stash -u; git merge $b; git branch -d $b",
+        );
+        sync(&[&desk, &lap]);
+        assert_eq!(git(&lap, "git status -s; git ls-files"), "desk\nfirst\nlap\n");
+        assert!(!mentions(&lap.status(), "two devices"));
+    }
+}
+
+#[test]
+#[ignore = "system: needs git"]
+fn a_checkout_of_older_rules_publishes_nothing_until_the_user_says_so() {
+    for rules in [".gitignore", ".kithignore"] {
+        let [desk, lap] = repository(&format!(
+            "; echo '*.o' >{rules}; git add .; save old; echo .env >>{rules}; echo key >.env; git add {rules}"
+        ));
+        git(&desk, "git checkout -q HEAD~");
+        desk.until("it is kept private", |status| mentions(&status["withheld"], ".env"));
+        sync(&[&desk, &lap]);
+        assert_eq!(lap.read("code/.env"), None);
+        desk.folder(&["include", "notes/code/.env"]);
+        lap.until_has("code/.env", "key\n");
+    }
+}
+
+#[test]
+#[ignore = "system: needs git"]
+fn a_lock_of_git_is_respected_and_one_that_kith_has_left_is_removed() {
+    let [desk, lap] = repository("");
+    lap.write("code/.git/index.lock", "");
+    git(&desk, "save second");
+    lap.until("the index waits", |status| mentions(&status["waiting"], ".git/index"));
+    assert_eq!(git(&lap, "git ls-files"), "first\n");
+    lap.write("code/.git/index.lock", "kith is replacing this file\n");
+    converge(&[&desk, &lap]);
+}
