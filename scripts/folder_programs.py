@@ -170,7 +170,9 @@ def git(place: Place, roams: bool = False) -> Steps:
 
     If it roams, its directory is renamed now and then, and has ignore rules.
     """
-    directory = place.directory("git")
+    # Rewriting all files by hand is a mass change, so the branches are made outside the folder.
+    directory = place.records / f"git of {place.name}"
+    directory.mkdir()
 
     def commit(numbers: list[int]) -> None:
         for number in numbers:
@@ -191,6 +193,7 @@ def git(place: Place, roams: bool = False) -> Steps:
     commit(list(range(SOURCE_FILES)))
     run(directory, "git", "switch", "-qc", "two")
     commit(list(range(SOURCE_FILES)))
+    directory = directory.rename(place.directory("git"))
     while True:
         yield place.rng.uniform(0.5, 6)
         action = place.rng.choices(["commit", "switch", "gc", "rename"], [14, 5, 1, roams])[0]

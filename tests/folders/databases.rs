@@ -137,3 +137,36 @@ fn the_companions_of_an_encrypted_database_stay_on_their_device() {
     assert_eq!(names(&nas.files()), ["persist", "wal"]);
     assert!(program.wait().unwrap().success());
 }
+
+#[test]
+#[ignore = "system: needs python3"]
+fn a_commit_never_follows_the_rename_of_an_identical_database() {
+    let [desk, nas] = sharing(["desk", "nas"]);
+    drop(Program::create(&desk, "a.db", "delete"));
+    desk.sh("cp -p notes/a.db notes/b.db");
+    sync(&[&desk, &nas]);
+    let mut programs = ["a.db", "b.db"].map(|path| Program::open(&nas, path));
+    programs.iter_mut().for_each(|program| drop(program.run("select * from t")));
+    desk.sh("cd notes; rm b.db; mv a.db c.db");
+    wait_until("the new name has arrived", || nas.path("c.db").exists());
+    programs[1].run(INSERT);
+    drop(programs);
+    converge(&[&nas, &desk]);
+    assert_eq!([rows(&desk, "b.db"), rows(&desk, "c.db")], [1, 0]);
+}
+
+#[test]
+#[ignore = "system: needs python3"]
+fn a_log_that_a_rename_has_left_behind_is_reported() {
+    let [desk, nas] = sharing(["desk", "nas"]);
+    let mut program = Program::create(&desk, "a.db", "wal");
+    program.run(INSERT);
+    program.crash();
+    desk.sh("mv notes/a.db notes/b.db");
+    sync(&[&desk, &nas]);
+    assert!(mentions(&desk.status()["left_out"], "a.db-wal: its database is gone"));
+    desk.sh("mv notes/a.db-wal notes/b.db-wal");
+    sync(&[&desk, &nas]);
+    assert_eq!(names(&nas.files()), ["b.db"]);
+    assert_eq!(rows(&nas, "b.db"), 1);
+}

@@ -63,21 +63,22 @@ fn commits_on_two_devices_stay_reachable_and_the_advice_merges_them() {
     for [on_desk, on_lap] in [["", ""], ["git gc -q", ""], ["git gc -q", "git gc -q"]] {
         let [desk, mut lap] = repository("");
         lap.stop();
-        git(&desk, &format!("save desk; {on_desk}"));
-        git(&lap, &format!("save lap; {on_lap}"));
+        git(&desk, &format!("save desk; git tag d; {on_desk}"));
+        git(&lap, &format!("save lap; git tag l; {on_lap}"));
         lap.start();
         sync(&[&desk, &lap]);
         sync(&[&desk, &lap]);
         for machine in [&desk, &lap] {
             assert_eq!(
-                git(machine, "git fsck >&2; git log --branches --format=%s | sort"),
+                git(machine, "git fsck d l >&2; git log --branches --format=%s | sort"),
                 "desk\nfirst\nlap\n"
             );
-            assert!(mentions(&machine.status(), "two devices have committed to main"));
+            assert!(mentions(&machine.status(), "two devices have changed main"));
         }
         git(
             &desk,
-            "b=$(git branch --list '*.conflict-*'); git stash -u; git merge $b; git branch -d $b",
+            "b=$(git branch --list '*.conflict-*'); git stash -u; git merge $b; git branch -d $b
+             rm .git/index.conflict-*",
         );
         sync(&[&desk, &lap]);
         assert_eq!(git(&lap, "git status -s; git ls-files"), "desk\nfirst\nlap\n");
@@ -90,7 +91,8 @@ fn commits_on_two_devices_stay_reachable_and_the_advice_merges_them() {
 fn a_checkout_of_older_rules_publishes_nothing_until_the_user_says_so() {
     for rules in [".gitignore", ".kithignore"] {
         let [desk, lap] = repository(&format!(
-            "; echo '*.o' >{rules}; git add .; save old; echo .env >>{rules}; echo key >.env; git add {rules}"
+            "; echo '*.o' >{rules}; git add .; save old
+             echo .env >>{rules}; echo key >.env; git add {rules}"
         ));
         git(&desk, "git checkout -q HEAD~");
         desk.until("it is kept private", |status| mentions(&status["withheld"], ".env"));
@@ -111,4 +113,43 @@ fn a_lock_of_git_is_respected_and_one_that_kith_has_left_is_removed() {
     assert_eq!(git(&lap, "git ls-files"), "first\n");
     lap.write("code/.git/index.lock", "kith is replacing this file\n");
     converge(&[&desk, &lap]);
+}
+
+#[test]
+#[ignore = "system: needs git"]
+fn gc_deletes_no_object_that_a_commit_on_another_device_needs() {
+    let [desk, mut lap] =
+        repository("; save root; git switch -qc old; save old; git switch -q main");
+    lap.stop();
+    git(&desk, "git branch -D old; git reflog expire --expire=now --all; git gc -q --prune=now");
+    git(&lap, "git merge old");
+    lap.start();
+    sync(&[&desk, &lap]);
+    sync(&[&desk, &lap]);
+    for machine in [&desk, &lap] {
+        assert_eq!(git(machine, "git fsck >&2; git show main:old"), "old\n");
+    }
+}
+
+#[test]
+#[ignore = "system: needs git"]
+fn the_user_is_told_if_a_commit_meets_staged_changes() {
+    let [desk, mut lap] = repository("");
+    lap.stop();
+    git(&desk, "save second");
+    git(&lap, "echo new >new; git add new");
+    lap.start();
+    desk.until("it says so", |status| mentions(&status["notices"], "run git reset"));
+}
+
+#[test]
+#[ignore = "system: needs git"]
+fn an_exception_applies_in_a_new_directory_but_uncovers_nothing_in_an_old_one() {
+    let [desk, lap] = repository(
+        "; echo '*.log' >.gitignore; mkdir new old; echo '!*.log' >new/.gitignore
+         echo text | tee new/a.log old/a.log old/b",
+    );
+    assert!(lap.path("code/new/a.log").exists());
+    git(&desk, "cp new/.gitignore old");
+    desk.until("it is kept private", |status| mentions(&status["withheld"], "old/a.log"));
 }

@@ -2,8 +2,9 @@
 
 use actix_web::web;
 
+use super::git::diverged;
 use super::hosting::hosted;
-use super::notices::{diverged, notices, unanswered};
+use super::notices::{notices, unanswered};
 use super::offers::offers;
 use super::roster::OfferState;
 use super::shapes::{

@@ -4,6 +4,7 @@ pub(super) mod conflicts;
 pub(super) mod control;
 pub(super) mod discarding;
 pub(super) mod files;
+mod git;
 pub(super) mod history;
 pub(super) mod hosting;
 pub(super) mod leftovers;

@@ -10,13 +10,13 @@ use super::shapes::{
     Folder, FolderAccess, FolderState, FolderStop, MemberPresence, MemberProgress, PathAction,
     PollingReason,
 };
-use crate::folders::git::GitFile;
+
 use crate::folders::problem::FolderProblem;
 use crate::folders::replica::protocol::{Denial, ReplicaError};
 use crate::folders::replica::status::ReplicaTrouble;
 use crate::folders::sharing::directory_name;
 use crate::folders::status::{HoldReason, Stop};
-use crate::folders::winner_of;
+
 use crate::health::Kind;
 use crate::text::program::{KITH, PROGRAM};
 use crate::text::{ITEMS_NAMED, first_few, in_shell, quantity};
@@ -71,7 +71,7 @@ pub enum NoticeKind {
     Stalled,
     /// No consistent copy of a database can be taken.
     Uncopyable,
-    /// Two devices have committed to the same git branch.
+    /// Two devices have changed the same branch, tag or index of a git repository.
     Diverged,
     /// Clients use this kind for kinds that they do not know.
     #[serde(other)]
@@ -475,23 +475,6 @@ fn coverage(folder: &Folder, problems: &[FolderProblem], all: &mut Vec<FolderNot
         let fixes = includes(folder, &folder.excluded, "sync");
         all.push(FolderNotice::info(NoticeKind::Excluded, text, fixes));
     }
-}
-
-/// The notice about the conflict copy of a git branch.
-pub(super) fn diverged(copy: &str) -> Option<FolderNotice> {
-    let file = GitFile::of(copy)?;
-    let branch = file.branch()?;
-    let text = format!(
-        "two devices have committed to {} in {}; one side is now the branch {branch}",
-        winner_of(branch)?,
-        file.repository
-    );
-    let advice = "on one device, set the mixed files aside with git stash -u, \
-                  merge that branch, and delete it";
-    Some(FolderNotice {
-        advice: Some(advice.into()),
-        ..FolderNotice::info(NoticeKind::Diverged, text, Vec::new())
-    })
 }
 
 /// Who has yet to accept a folder; none if no offer is open.

@@ -80,7 +80,8 @@ impl Area {
                 return Area::Generated;
             }
             let git = if path.is_empty() { GIT.to_owned() } else { format!("{path}/{GIT}") };
-            if exists(&format!("{git}/HEAD")) {
+            // A new `HEAD` waits for the objects.
+            if exists(&format!("{git}/HEAD")) || exists(&format!("{git}/config")) {
                 area = Area::WorkTree(git);
             }
         }

@@ -122,6 +122,8 @@ pub(super) struct Burst {
     /// The directory of the last change, and its place in `areas`.
     last_directory: Option<(String, usize)>,
     git_signs: BTreeMap<String, GitSign>,
+    /// The repositories whose `description` was deleted.
+    going: BTreeSet<String>,
     /// For each repository, the hashes of the first few paths that were rewritten since it has moved.
     ahead_of_git: BTreeMap<String, BTreeSet<u64>>,
     series: BTreeMap<u64, Series>,
@@ -134,6 +136,10 @@ pub(super) struct Burst {
     reported: bool,
     /// Number of files in the last alert.
     alerted: u64,
+    /// When a review first found it alarming, while it stays so.
+    suspected_at: Option<Time>,
+    /// Whether what explains it, such as the new paths of moved files, may be unread or on its way.
+    pub is_incomplete: bool,
 }
 
 impl Burst {
@@ -159,6 +165,7 @@ impl Burst {
             places: BTreeMap::new(),
             last_directory: None,
             git_signs: BTreeMap::new(),
+            going: BTreeSet::new(),
             ahead_of_git: BTreeMap::new(),
             series: BTreeMap::new(),
             begun: now,
@@ -167,6 +174,8 @@ impl Burst {
             review_at: now + QUIET,
             reported: false,
             alerted: 0,
+            suspected_at: None,
+            is_incomplete: false,
         }
     }
 
@@ -291,6 +300,9 @@ impl Burst {
         let Area::Git(git) = &self.areas[area].0 else { return };
         let Some(sign) = git_sign(git, path, deleted) else { return };
         self.ahead_of_git.remove(git);
+        if deleted && path.ends_with("/description") {
+            self.going.insert(git.clone());
+        }
         let known = self.git_signs.entry(git.clone()).or_insert(sign);
         if sign == GitSign::Harmed {
             *known = sign;
@@ -338,27 +350,15 @@ impl Burst {
         }
     }
 
-    /// Lets git explain the losses of the repositories that were only renamed.
-    pub fn follow_renames(&mut self, is_renamed: impl Fn(&str) -> bool) {
+    /// Lets git explain the losses of the repositories that were only renamed. `is_renamed` is told
+    /// whether this burst has deleted the repository.
+    pub fn follow_renames(&mut self, is_renamed: impl Fn(&str, bool) -> bool) {
         for (area, _) in &self.areas {
             if let Area::WorkTree(git) | Area::Git(git) = area
-                && is_renamed(git)
+                && is_renamed(git, self.going.contains(git))
             {
                 self.git_signs.insert(git.clone(), GitSign::Moved);
             }
-        }
-    }
-
-    /// Puts off the first alert about deletions, because their new paths may be unread.
-    pub fn await_moves(&mut self, now: Time) {
-        if self.review_at <= now
-            && self.alerted == 0
-            && self.is_mass()
-            && !self.is_mass_rewrite()
-            && now.since(self.last_loss) < MOVES_AWAITED
-        {
-            self.extend(now);
-            self.review_at = now + QUIET;
         }
     }
 
@@ -461,10 +461,17 @@ impl Burst {
     /// The mass change so far, if this is or was one. An alert waits for a pause, because git changes its own files
     /// last, unless the review `is_final` or the change goes on for long.
     pub fn review(&mut self, now: Time, unix_ms: u64, is_final: bool) -> Option<Review> {
-        let is_ripe =
-            is_final || now.since(self.last_loss) >= QUIET || now.since(self.begun) >= GAP;
         let is_alarming = self.is_alarming();
+        self.suspected_at = is_alarming.then(|| self.suspected_at.unwrap_or(now));
+        let is_unknown =
+            self.is_incomplete && self.suspected_at.is_some_and(|at| now.since(at) < MOVES_AWAITED);
+        let is_ripe = !is_unknown
+            && (is_final || now.since(self.last_loss) >= QUIET || now.since(self.begun) >= GAP);
+        if is_unknown {
+            self.extend(now);
+        }
         self.review_at = match is_alarming && !is_ripe {
+            true if is_unknown => now + QUIET,
             true => self.last_loss + QUIET,
             false => (self.last + GAP).max(now + QUIET),
         };
@@ -493,8 +500,9 @@ impl Burst {
         &self.change
     }
 
-    pub fn last_loss(&self) -> Time {
-        self.last_loss
+    /// The time up to which all changes must be known before an alert is raised.
+    pub fn judged_until(&self) -> Time {
+        self.suspected_at.unwrap_or(self.last_loss)
     }
 
     pub fn review_at(&self) -> Time {

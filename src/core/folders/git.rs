@@ -70,7 +70,7 @@ impl<'a> GitFile<'a> {
     pub fn is_bookkeeping(self) -> bool {
         matches!(
             self.name,
-            "index"
+            PACKED_REFS
                 | "COMMIT_EDITMSG"
                 | "ORIG_HEAD"
                 | "FETCH_HEAD"
@@ -93,18 +93,25 @@ pub fn is_index(path: &str) -> bool {
     path.ends_with("/index") && GitFile::of(path).is_some_and(|file| file.name == "index")
 }
 
-/// Whether a path is the conflict copy of a branch. Git takes it for another branch.
-pub fn is_diverged_branch(path: &str) -> bool {
-    GitFile::of(path).and_then(GitFile::branch).is_some_and(is_conflict)
+/// Whether a path is the conflict copy of a reference or an index.
+pub fn is_diverged(path: &str) -> bool {
+    GitFile::of(path).is_some_and(|file| {
+        is_conflict(path) && (is_users(file.name.as_bytes()) || file.name.starts_with("index."))
+    })
 }
 
-/// The branches in [`PACKED_REFS`], each with its path in the repository and its commit.
+/// Whether the user makes a reference of this name, so that no fetch brings it back.
+pub fn is_users(reference: &[u8]) -> bool {
+    let kinds = ["refs/heads/", "refs/notes/", "refs/stash", "refs/tags/"];
+    kinds.iter().any(|kind| reference.starts_with(kind.as_bytes()))
+}
+
+/// The user's references in [`PACKED_REFS`], each with its path in the repository and its object.
 pub fn packed_branches(text: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
     text.split_inclusive(|byte| *byte == b'\n').filter_map(|line| {
         let digits = line.iter().take_while(|byte| byte.is_ascii_hexdigit()).count();
         let name = line[digits..].strip_prefix(b" ")?.strip_suffix(b"\n")?;
-        (matches!(digits, 40 | 64) && name.starts_with(b"refs/heads/"))
-            .then_some((name, &line[..digits]))
+        (matches!(digits, 40 | 64) && is_users(name)).then_some((name, &line[..digits]))
     })
 }
 
@@ -139,7 +146,7 @@ mod tests {
     fn only_whole_lines_of_branches_are_unpacked() {
         let id = "a".repeat(40);
         let text =
-            format!("# sorted\n{id} refs/heads/a\n{id} refs/tags/b\n^{id}\n{id} refs/heads/c");
+            format!("# sorted\n{id} refs/heads/a\n{id} refs/remotes/b\n^{id}\n{id} refs/heads/c");
         assert_eq!(
             Vec::from_iter(packed_branches(text.as_bytes())),
             [(&b"refs/heads/a"[..], id.as_bytes())]

@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 
 use super::conflict::is_conflict;
 use super::entry::{Entry, Kind};
-use super::git::is_diverged_branch;
+use super::git::is_diverged;
 use super::member::Priority;
 use super::packed::{Item, PackedMap};
 
@@ -154,7 +154,7 @@ pub struct Index {
     strays: BTreeSet<FolderPath>,
     /// Number of files and links among them.
     stray_files: usize,
-    /// The conflict copies of git branches.
+    /// The conflict copies of git's references and indexes.
     diverged: BTreeSet<FolderPath>,
     tombstones: usize,
 }
@@ -211,7 +211,7 @@ impl Index {
         self.shared[bucket][Priority::of(&path, &row.entry.kind) as usize] +=
             usize::from(row.is_shared());
         self.totals.count(&path, row.kind(), u64::wrapping_add);
-        if row.kind().has_content() && is_diverged_branch(&path) {
+        if row.kind().has_content() && is_diverged(&path) {
             self.diverged.insert(path.clone());
         }
         self.tombstones += usize::from(row.is_tombstone());
@@ -252,7 +252,7 @@ impl Index {
         self.stray_files
     }
 
-    /// The conflict copies of git branches.
+    /// The conflict copies of git's references and indexes.
     pub(super) fn diverged(&self) -> impl Iterator<Item = &FolderPath> {
         self.diverged.iter()
     }

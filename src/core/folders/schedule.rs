@@ -272,11 +272,6 @@ impl Schedule {
         self.running.get(&number).map(|running| running.begun)
     }
 
-    /// Whether a scan that began by this time is still under way. It reports missing paths first.
-    pub fn is_reading_since(&self, at: Time) -> bool {
-        self.running.values().any(|running| running.begun <= at)
-    }
-
     pub fn is_running(&self, number: u64) -> bool {
         self.running.contains_key(&number)
     }
@@ -368,7 +363,10 @@ impl Schedule {
 
     /// Whether everything is read that was in a directory when its scan was asked for.
     pub fn has_read_within(&self, directory: &str, asked_at: Time) -> bool {
-        let is_hashing = |running: &Running| matches!(&running.scope, Scope::Large(target) if is_within(&target.path, directory));
+        let is_hashing = |running: &Running| match &running.scope {
+            Scope::Large(target) => is_within(&target.path, directory),
+            _ => false,
+        };
         (self.paths_read_at > asked_at || !self.is_reading_paths())
             && below(&self.moving, directory).next().is_none()
             && below(&self.large, directory).next().is_none()

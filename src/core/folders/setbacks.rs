@@ -12,7 +12,7 @@ use crate::mesh::Time;
 const UNREADABLE_AFTER: Duration = Duration::from_secs(5);
 /// The same for a database that cannot be copied.
 const UNCOPYABLE_AFTER: Duration = Duration::from_secs(60);
-/// How long a mass deletion waits for a path that has become unreadable.
+/// How long a mass change waits for what may explain it.
 pub(super) const MOVES_AWAITED: Duration = Duration::from_secs(60);
 /// Maximum number of paths that are followed, of each kind.
 pub(super) const FOLLOWED_MAX: usize = 1_024;

@@ -57,12 +57,19 @@ pub fn may_be_encrypted(head: &[u8]) -> bool {
     str::from_utf8(head).is_err_and(|error| error.error_len().is_some())
 }
 
+/// Whether a file with this name and beginning is the index of a log.
+pub fn is_log_index(name: &str, head: &[u8]) -> bool {
+    const VERSION: u32 = 3_007_000;
+    name.ends_with(LOG_INDEX) && head.starts_with(&VERSION.to_ne_bytes())
+}
+
 /// Whether SQLite can have written a file with this name and beginning. Encryption leaves the
 /// headers of these files as they are.
 pub fn may_be_companion(name: &str, head: &[u8]) -> bool {
-    const INDEX_VERSION: u32 = 3_007_000;
-    let is_index = name.ends_with(LOG_INDEX) && head.starts_with(&INDEX_VERSION.to_ne_bytes());
-    is_index || is_log(head) || is_hot_journal(head) || head.iter().take(12).all(|byte| *byte == 0)
+    is_log_index(name, head)
+        || is_log(head)
+        || is_hot_journal(head)
+        || head.iter().take(12).all(|byte| *byte == 0)
 }
 
 /// Reads a write-ahead log, one frame after the other.

@@ -52,7 +52,7 @@ pub struct FolderRow {
     pub stalled: bool,
     /// Local files that change too often to be published.
     pub busy: Vec<String>,
-    /// The conflict copies of git branches.
+    /// The conflict copies of git's references and indexes.
     pub diverged: Vec<String>,
     /// Local changes that are not published: all of them in a receive-only folder, otherwise the held ones.
     pub local: LocalChanges,

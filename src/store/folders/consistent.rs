@@ -24,6 +24,8 @@ const PATCHES_MAX: usize = 3;
 /// How long the end of a transaction is awaited, and how often that is checked.
 const GAP_AWAITED: Duration = Duration::from_secs(1);
 const GAP_POLL: Duration = Duration::from_millis(1);
+/// How long a file is watched for a sign that it is a database.
+const SIGN_AWAITED: Duration = Duration::from_millis(100);
 /// The longest delay of a program. Its other connections commonly wait for five seconds.
 const PAUSE_MAX: Duration = Duration::from_secs(3);
 const READ_BYTES: usize = 1 << 20;
@@ -124,7 +126,7 @@ impl Original<'_> {
             && !matches!(Lease::take(self.file, Tolerate::Readers), Use::Unknown);
         let begun = Instant::now();
         let mut is_database = false;
-        while may_pause && begun.elapsed() < GAP_AWAITED {
+        while may_pause && begun.elapsed() < if is_database { GAP_AWAITED } else { SIGN_AWAITED } {
             // An encrypted one shows only during a transaction.
             is_database = is_database || database.is_one(&meta)?;
             if is_database

@@ -8,7 +8,7 @@ use crate::folders::index::{Stamp, fnv1a};
 use crate::folders::sqlite::journal::{Rollback, rollback};
 use crate::folders::sqlite::{
     HEAD_BYTES, JOURNAL, LOG, LOG_INDEX, Log, database_of, is_database, is_hot_journal, is_log,
-    may_be_companion, may_be_database, may_be_encrypted,
+    is_log_index, may_be_companion, may_be_database, may_be_encrypted,
 };
 use crate::os::{Dir, File, FileType, Meta, unless_gone};
 use crate::pieces::names::real;
@@ -73,25 +73,30 @@ pub(super) fn holds_pages(dir: &Dir, name: &[u8]) -> io::Result<bool> {
 pub(super) fn is_companion(dir: &Dir, path: &str) -> io::Result<bool> {
     let name = split(path).1;
     let Some(database) = database_of(name).map(real) else { return Ok(false) };
-    if holds_pages(dir, &real(name))? {
+    let own = head(dir, &real(name))?;
+    if own.as_ref().is_some_and(|own| is_log(own) || is_hot_journal(own) || is_log_index(name, own))
+    {
         return Ok(true);
     }
     match regular(dir, &database)? {
         // A new database is empty until its first commit, and a journal begins with zeros until it is synced.
-        Some(meta) if meta.bytes == 0 => {
-            let own = head(dir, &real(name))?.unwrap_or_default();
-            Ok(own.iter().take(8).all(|byte| *byte == 0))
-        }
+        Some(meta) if meta.bytes == 0 => Ok(own.iter().flatten().take(8).all(|byte| *byte == 0)),
         Some(meta) if may_be_database(meta.bytes) => {
             let database = Database { dir, name: &database };
             let main = database.head_of("")?;
             Ok(is_database(&main)
                 || database.has_pages_elsewhere()?
-                || may_be_encrypted(&main)
-                    && head(dir, &real(name))?.is_some_and(|own| may_be_companion(name, &own)))
+                || may_be_encrypted(&main) && own.is_some_and(|own| may_be_companion(name, &own)))
         }
         _ => Ok(false),
     }
+}
+
+/// Whether the file at a path in this directory has pages of a database that is not beside it.
+pub(super) fn is_orphan(dir: &Dir, path: &str) -> io::Result<bool> {
+    let name = split(path).1;
+    let Some(database) = database_of(name).map(real) else { return Ok(false) };
+    Ok(regular(dir, &database)?.is_none() && holds_pages(dir, &real(name))?)
 }
 
 impl Database<'_> {

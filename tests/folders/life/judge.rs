@@ -76,8 +76,8 @@ fn come_to_rest(life: &mut Life) {
 fn check_equal(Life { machines, keeps_attributes, .. }: &Life) {
     let all = machines.each_ref().map(|machine| {
         let lines = contents(&machine.path("")).into_iter();
-        // Each machine refreshes git's index, and a crashed database has rows in its companions. The
-        // programs themselves check these.
+        // Each machine refreshes git's index, and a crashed database has rows in its companions.
+        // The programs themselves check these.
         let local = [".secret ", "/.env ", "/.git/index ", "/wal.db", "/delete.db"];
         let shared = |line: &String| {
             !line.starts_with(".kithignore ") && !local.iter().any(|name| line.contains(name))

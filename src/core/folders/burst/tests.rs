@@ -150,3 +150,12 @@ fn an_alert_grows_only_with_new_losses_and_ends_when_the_files_are_back() {
     (0..200).for_each(|n| changes.rewrite(&format!("photos/{n}"), n + 1_000, n));
     assert_eq!(changes.alert(), None);
 }
+
+#[test]
+fn deletions_raise_no_alert_while_their_new_paths_may_be_on_their_way() {
+    let mut changes = Changes::among(200);
+    (0..150).for_each(|number| changes.delete(&format!("old/{number}"), number));
+    changes.0.is_incomplete = true;
+    assert!(changes.0.review(Time(0) + GAP, 9, true).unwrap().change.dismissed);
+    assert!(!changes.0.review(Time(0) + GAP + MOVES_AWAITED, 9, false).unwrap().change.dismissed);
+}

@@ -159,6 +159,11 @@ impl RuleFiles {
         true
     }
 
+    /// Whether a file was observed with rules.
+    pub fn knows(&self, path: &str) -> bool {
+        self.files.contains_key(path)
+    }
+
     /// Whether a file has changed on this device since it was observed.
     pub fn is_edited(&self, path: &str, text: &[u8]) -> bool {
         !self.expected.contains(path)

@@ -13,6 +13,7 @@ use crate::folders::frame::{FolderFrame, MEMBERS_MAX};
 use crate::folders::index::{Index, Row, Seen};
 use crate::folders::key::FolderId;
 use crate::folders::problem::FolderProblem;
+use crate::folders::setbacks::MOVES_AWAITED;
 use crate::folders::state::{self, DISMISSALS_MAX, Dismissal, FolderState};
 use crate::folders::status::MassChange;
 use crate::mesh::record::LABEL_BYTES_MAX;
@@ -53,6 +54,8 @@ pub(super) struct Alerts {
     changes: Vec<MassChange>,
     agreed: state::Alerts,
     repositories: Repositories,
+    /// The members that were last heard in the middle of their entries, and when.
+    midway: BTreeMap<NodeId, Time>,
 }
 
 impl Alerts {
@@ -98,7 +101,9 @@ impl Alerts {
         turn: &Turn,
     ) -> bool {
         let (dates, old, new) = ((old.modified_ns, new.modified_ns), &old.kind, &new.kind);
-        self.repositories.note(path, if new.has_content() { dates.1 } else { dates.0 });
+        if old.has_content() || new.has_content() {
+            self.repositories.note(path, if new.has_content() { dates.1 } else { dates.0 });
+        }
         let mut is_mass = false;
         if Burst::is_loss(old, new) {
             let files = folder.index.totals().files;
@@ -174,7 +179,9 @@ impl Alerts {
     /// Whether the changes on this disk are a mass change that nothing explains.
     pub fn is_alarming(&mut self, folder: &FolderView) -> bool {
         self.local.as_mut().is_some_and(|burst| {
-            burst.follow_renames(|git| self.repositories.is_renamed(git, folder));
+            burst.follow_renames(|git, is_going| {
+                self.repositories.is_renamed(git, is_going, folder)
+            });
             burst.is_alarming()
         })
     }
@@ -189,12 +196,20 @@ impl Alerts {
         turn: &mut Turn,
     ) -> bool {
         let fetching = folder.wants.active() > 0;
+        self.midway.retain(|id, at| {
+            turn.now.since(*at) < MOVES_AWAITED
+                && folder.members.get(id).is_none_or(|member| !member.has_sent_all(turn.now))
+        });
+        let midway = folder.members.iter().filter(|(_, member)| member.is_midway);
+        self.midway.extend(midway.map(|(id, _)| (*id, turn.now)));
         let mut reviews = Vec::new();
         let mut goes_on = |burst: &mut Burst, busy: bool| {
             if !all && burst.review_at() > turn.now {
                 return true;
             }
-            burst.follow_renames(|git| self.repositories.is_renamed(git, folder));
+            burst.follow_renames(|git, is_going| {
+                self.repositories.is_renamed(git, is_going, folder)
+            });
             if busy && burst.is_mass() {
                 burst.extend(turn.now);
             }
@@ -204,6 +219,7 @@ impl Alerts {
         };
         self.local.take_if(|burst| !goes_on(burst, settling));
         self.remote.retain(|by, burst| {
+            burst.is_incomplete = !self.midway.is_empty();
             let goes_on = goes_on(burst, fetching);
             if burst.is_mass() {
                 self.preludes.remove(by);

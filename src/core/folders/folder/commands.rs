@@ -118,11 +118,9 @@ impl Folder {
 
     /// Records the mass changes among the bursts that are due, or among all of them.
     pub(super) fn review_bursts(&mut self, all: bool, turn: &mut Turn) {
-        if let Some(burst) = &mut self.alerts.local
-            && (self.schedule.setbacks.may_hide_moves()
-                || self.schedule.is_reading_since(burst.last_loss()))
-        {
-            burst.await_moves(turn.now);
+        if let Some(burst) = &mut self.alerts.local {
+            burst.is_incomplete = self.schedule.setbacks.may_hide_moves()
+                || !self.schedule.has_read(burst.judged_until());
         }
         if self.alerts.review(all, self.settling.is_mass(), &view!(self), turn) {
             self.save_state_now(turn);

@@ -113,7 +113,10 @@ impl Exclusions {
         {
             return;
         }
-        if entry.kind.has_content() {
+        // A member may be behind with the rename.
+        if entry.kind.has_content()
+            && !self.deleted.contains(&(entry.kind.fingerprint(), path.into()))
+        {
             let asking = self.candidates.values_mut().filter(|one| one.step == Step::Asking);
             asking
                 .filter(|one| is_within(path, &one.from))

@@ -7,6 +7,7 @@ use super::{Folder, Turn, view};
 
 use crate::folders::entry::{Entry, Kind, Verdict};
 use crate::folders::event::{Apply, Effect, Obstacle, WriteError};
+use crate::folders::git::GitFile;
 use crate::folders::history::Fate;
 use crate::folders::holder::Holder;
 use crate::folders::index::{FolderPath, Row, Seen, Stamp, is_within};
@@ -28,7 +29,7 @@ impl Folder {
         if !entry.is_valid() || check_path(path).is_err() {
             return;
         }
-        // A replica offers nothing that is ignored, so it cannot show that an excluded path is gone.
+        // A replica offers nothing that is ignored, so it cannot show that a path is gone.
         let may_rename = peer.member().is_some_and(|id| self.view().may_write(&id));
         if self.view().is_ignored(path, entry.kind == Kind::Directory) {
             self.declines |= entry.kind.has_content();
@@ -69,6 +70,9 @@ impl Folder {
             }
             Verdict::Take { .. } => {
                 self.drop_want(&path, turn);
+                if self.keeps_object(peer, &path, &entry, turn) {
+                    return;
+                }
 
                 if self.index.get(&path).is_some()
                     || !self.view().is_collected(&entry) && self.has_room(turn)
@@ -89,6 +93,37 @@ impl Folder {
                 }
             }
         }
+    }
+
+    /// Publishes an object again if `git gc` has deleted it beside a commit on another device.
+    fn keeps_object(
+        &mut self,
+        peer: &Holder,
+        path: &FolderPath,
+        deletion: &Entry,
+        turn: &mut Turn,
+    ) -> bool {
+        let member = peer.member().and_then(|id| self.members.get(&id));
+        let apart_ms = member.map_or(0..0, |member| member.apart_ms.clone());
+        // A repository that is renamed or deleted loses its `config` before its objects.
+        let stays = |file: GitFile| {
+            let config = format!("{}/config", file.repository);
+            self.wants.get(&config).is_none_or(|want| want.entry.kind.is_live())
+                && self.index.get(&config).is_some_and(|row| row.kind().is_live())
+        };
+        if self.receive_only
+            || !self.departures.may_need(path, deletion, apart_ms, &self.index)
+            || !GitFile::of(path).is_some_and(stays)
+        {
+            return false;
+        }
+        let Some(row) =
+            self.index.get(path).filter(|row| row.stray.is_none() && row.kind().has_content())
+        else {
+            return false;
+        };
+        self.put(path, Row::new(turn.entry(&deletion.version, row.seen()), row.stamp), turn);
+        true
     }
 
     /// Lets the want of an entry that came almost alone go ahead of a large transfer. New large files do not.

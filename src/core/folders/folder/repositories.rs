@@ -40,10 +40,12 @@ impl Repositories {
         })
     }
 
-    /// Whether a repository is gone from its path, and is at another.
-    pub fn is_renamed(&self, git: &str, folder: &FolderView) -> bool {
-        let is_there = |git: &str| description(git, folder).is_some_and(|seen| seen.kind.is_live());
+    /// Whether a repository is gone from its path, or `is_going`, and is at another.
+    pub fn is_renamed(&self, git: &str, is_going: bool, folder: &FolderView) -> bool {
+        // A change that was noted and is not wanted now will be offered again.
+        let is_there = |git: &str| description(git, folder).is_none_or(|seen| seen.kind.is_live());
         let Some((_, date)) = self.0.iter().find(|(known, _)| known == git) else { return false };
-        !is_there(git) && self.0.iter().any(|(other, same)| same == date && is_there(other))
+        let mut names = self.0.iter().filter(|(_, same)| same == date).map(|(name, _)| name);
+        names.any(|name| name != git && is_there(name)) && (is_going || !is_there(git))
     }
 }

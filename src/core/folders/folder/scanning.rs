@@ -58,7 +58,7 @@ impl Folder {
         self.schedule.look(path.clone(), turn.now);
     }
 
-    /// Scans a file soon even if it is paced, because its published version cannot be used any more.
+    /// Scans a file soon even if it is paced, because its published version is of no use.
     pub fn demand(&mut self, path: &FolderPath, turn: &Turn) {
         self.schedule.demand(path.clone(), turn.now);
     }

@@ -427,8 +427,8 @@ impl Wants {
         waits
     }
 
-    /// Ends such waits. `midway`: the holders that may have more entries to send. Returns whether any
-    /// has ended.
+    /// Ends such waits. `midway`: the holders that may have more entries to send. Returns whether
+    /// any has ended.
     pub fn release_references(&mut self, midway: impl Iterator<Item = Holder>) -> bool {
         let due = self.arrivals.release(midway);
         for path in &due {

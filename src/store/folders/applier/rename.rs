@@ -1,10 +1,12 @@
 //! Makes a deletion and the new file that follows it with one rename, if the core has recognised them as a move.
 
+use std::io;
 use std::sync::Arc;
 
 use super::super::database::Database;
 use super::super::root::Place;
 use super::super::stamp::{stamp, stamp_of_placed};
+use super::super::tables::Source;
 use super::in_use::Outgoing;
 use super::{Applier, Done, Failure, USES_MAX};
 use crate::folders::event::{Apply, Obstacle};
@@ -94,7 +96,7 @@ impl Applier<'_> {
         {
             return Err(Failure::in_use());
         }
-        // If a program has written to the file or replaced it, the next scan finds that at the new path.
+        // If a program has written to the file or replaced it, the next scan finds that.
         let placed =
             route.to.dir.stat(&new_name).ok().filter(|now| is_known && now.inode == meta.inode);
         let stamp = Some(stamp_of_placed(&meta, placed));
@@ -104,10 +106,13 @@ impl Applier<'_> {
     }
 
     /// Opens the old file of a move if it may be a database. Fails if a program uses it, because
-    /// SQLite finds the companions by their old path. An idle encrypted database looks like any file.
+    /// SQLite finds the companions by their old path. An idle encrypted one looks like any file.
     fn unused_database(&mut self, deletion: &Apply) -> Result<Option<Outgoing>, Failure> {
         if !may_be_database(deletion.old.bytes()) {
             return Ok(None);
+        }
+        if self.has_twin(deletion)? {
+            return Err(Failure::Refused("an identical file may be the one that was renamed"));
         }
         let (above, name) = split(&deletion.path);
         let name = real(name);
@@ -118,6 +123,25 @@ impl Applier<'_> {
             self.programs.keep_out(self.site, (&place, &deletion.path), outgoing)?;
         }
         Ok(outgoing)
+    }
+
+    /// Whether another file has the content and the date by which a move is recognised.
+    fn has_twin(&self, deletion: &Apply) -> io::Result<bool> {
+        let Some(content) = deletion.old.content() else { return Ok(false) };
+        let id = &self.site.id;
+        let tables = self.site.tables();
+        let seen = |path: &str| {
+            tables.row(id, path).map(|row| row.map(|row| row.seen())).map_err(io::Error::other)
+        };
+        for source in tables.sources(id, &content.hash).map_err(io::Error::other)? {
+            if let Source::Live(other) = source
+                && *other != *deletion.path
+                && seen(&other)? == seen(&deletion.path)?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     fn open_route(&mut self, from: &str, to: &str) -> Result<Route, Failure> {

@@ -1,13 +1,16 @@
-//! Keeps each branch in a file of its own, which means the same to git.
+//! Keeps each branch and tag in a file of its own, which means the same to git.
 //!
 //! `git gc` moves all branches into one file. Another device's commit would then hide a packed one
 //! without a conflict.
 
+use std::collections::BTreeMap;
 use std::io;
+use std::sync::Mutex;
 
 use super::super::created::create_whole;
 use super::super::hash;
 use super::super::root::Root;
+use super::super::site::locked;
 use super::super::sources::open_live;
 use super::super::stamp::stamp;
 use super::index::is_unwritable;
@@ -19,12 +22,28 @@ use crate::store::pieces::place::split;
 
 /// Only this much of the packed references is read. Branches come before remotes and tags.
 const PACKED_BYTES_MAX: usize = 16 << 20;
+/// Further references stay packed.
+const UNPACKED_MAX: usize = 4_096;
 /// The last line of a log is looked for in this many bytes.
 const LOG_TAIL_BYTES: u64 = 4_096;
 
-/// Writes the branches of a repository that are only packed. Returns whether the repository is
-/// changing, so that it must be looked at again.
-pub fn unpack(root: &Root, repository: &str) -> io::Result<bool> {
+/// The repositories that one batch of a scan has unpacked, with the results.
+#[derive(Default)]
+pub struct Unpacked(Mutex<BTreeMap<String, bool>>);
+
+impl Unpacked {
+    /// Writes the branches and tags of a repository that are only packed. Returns whether the
+    /// repository is changing, so that it must be looked at again.
+    pub fn unpack(&self, root: &Root, repository: &str) -> io::Result<bool> {
+        let mut done = locked(&self.0);
+        let is_changing =
+            done.get(repository).copied().map_or_else(|| unpack(root, repository), Ok)?;
+        done.insert(repository.to_owned(), is_changing);
+        Ok(is_changing)
+    }
+}
+
+fn unpack(root: &Root, repository: &str) -> io::Result<bool> {
     let folder = &root.site.folder;
     if folder.receive_only || !folder.key.writes() || !root.conditions.doubts.is_empty() {
         return Ok(false);
@@ -43,7 +62,9 @@ fn unpack_all(root: &Root, repository: &str) -> io::Result<bool> {
     let before = stamp(&git.dir.stat(PACKED_REFS.as_bytes())?);
     let packed = git.dir.open_file(PACKED_REFS.as_bytes())?;
     let mut is_changing = false;
-    for (branch, commit) in packed_branches(&packed.read_at_most(PACKED_BYTES_MAX)?) {
+    for (branch, commit) in
+        packed_branches(&packed.read_at_most(PACKED_BYTES_MAX)?).take(UNPACKED_MAX)
+    {
         let Ok(branch) = portable_path(branch) else { continue };
         let path = format!("{repository}/{branch}");
         if check_path(&path).is_err()

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::super::site::{Site, descend, locked};
@@ -70,7 +71,7 @@ impl Site {
         }
     }
 
-    /// Whether git may have written a rule file. It holds a lock meanwhile, and writes its index last.
+    /// Whether git may have written a rule file. It locks its index, and writes that last.
     fn may_be_checked_out(&self, path: &str) -> io::Result<bool> {
         if split(path).1 == GIT_RULES_FILE {
             return Ok(true);
@@ -86,6 +87,18 @@ impl Site {
         Ok(false)
     }
 
+    /// Whether a rule file is new in a directory that is not, so that it may uncover files.
+    fn is_added_to_synced(&self, path: &str) -> io::Result<bool> {
+        let row = self.tables().row(&self.id, path).map_err(io::Error::other)?;
+        let mut has_files = false;
+        let visited = self.tables().visit_rows_after(&self.id, split(path).0, "", |_, row, _| {
+            has_files = row.kind().is_live();
+            if has_files { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        });
+        visited.map_err(io::Error::other)?;
+        Ok(has_files && row.is_none_or(|row| row.kind().bytes() == 0))
+    }
+
     /// Takes a rule file as it is on the disk. `dir`: its directory, unless that is gone.
     pub(super) fn observe_rule_file(
         &self,
@@ -97,6 +110,7 @@ impl Site {
         let files = &mut guard.privacy.files;
         if let Some(text) = text.as_deref().filter(|text| files.is_edited(path, text))
             && self.may_be_checked_out(path)?
+            && (files.knows(path) || self.is_added_to_synced(path)?)
         {
             files.distrust(path, text).map_err(io::Error::other)?;
         }

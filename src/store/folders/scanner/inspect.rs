@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use super::super::applier::foreign;
 use super::super::consistent::Original;
-use super::super::database::{Database, Overlay, is_companion, stamp_with};
+use super::super::database::{Database, Overlay, is_companion, is_orphan, stamp_with};
 use super::super::git;
 use super::super::hash::{self, Piece, PieceHasher};
 use super::super::root::{NO_LINKS, Place, Root};
@@ -18,7 +18,7 @@ use super::super::site::locked;
 use super::super::snapshots::Snapshots;
 use super::super::stamp::{CLOCK_STEP, age, provisional, stamp, unrounded, unsettled};
 use crate::folders::entry::{Content, Kind};
-use crate::folders::git::{GitFile, PACKED_REFS, is_index};
+use crate::folders::git::{GitFile, PACKED_REFS, is_index, is_users};
 use crate::folders::index::{FolderPath, Row, Seen, Stamp};
 use crate::folders::layout::FILE_BYTES_MAX;
 use crate::folders::scan::{Damage, Found, Notice, Target};
@@ -45,6 +45,8 @@ const EMPTY_AFTER: Duration = Duration::from_secs(1);
 /// Deletions wait while the file system loses at least `REMOVED_IN_SAMPLE` files in `REMOVAL_SAMPLE`.
 const REMOVAL_SAMPLE: Duration = Duration::from_millis(200);
 const REMOVED_IN_SAMPLE: u64 = 5;
+
+const ORPHAN: &str = "its database is gone; if that was renamed, rename this file to match";
 
 /// The result of inspecting a path.
 pub(super) enum Outcome {
@@ -122,6 +124,7 @@ pub(super) struct Inspector<'a> {
     /// The contents of missing files by their stamps. Renaming a directory leaves the stamps of its files as they are.
     pub moved: &'a BTreeMap<Stamp, Content>,
     pub paced: &'a BTreeSet<FolderPath>,
+    pub unpacked: git::branches::Unpacked,
     pub defers_large: bool,
     /// Whether files with an unchanged stamp are hashed, to find damage.
     pub audits: bool,
@@ -195,6 +198,11 @@ impl Inspector<'_> {
         if located.as_ref().map_or(is_indexed, |(_, meta)| meta.is_file())
             && self.is_companion(path)?
         {
+            if let Some((place, _)) = &located
+                && is_orphan(&place.dir, path)?
+            {
+                self.skip(path, ORPHAN);
+            }
             let stays = |(place, _): (Arc<Place>, _)| foreign::stays_indexed(site, &place, path);
             let ends =
                 row.is_some_and(|row| !row.is_tombstone()) && !located.map_or(Ok(false), stays)?;
@@ -206,9 +214,9 @@ impl Inspector<'_> {
                     file.name == PACKED_REFS
                         && row.as_ref().and_then(|row| row.stamp) != Some(stamp(meta))
                 }
-                None => file.branch().is_some() && (is_indexed || row.is_none()),
+                None => is_users(file.name.as_bytes()) && (is_indexed || row.is_none()),
             };
-            if may_be_packed && git::branches::unpack(self.root, file.repository)? {
+            if may_be_packed && self.unpacked.unpack(self.root, file.repository)? {
                 return Ok(Step::Done(Outcome::Moving));
             }
         }

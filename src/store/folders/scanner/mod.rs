@@ -434,6 +434,7 @@ impl<'a> Scanner<'a> {
                 root: &self.root,
                 moved: &moved,
                 paced: self.paced,
+                unpacked: Default::default(),
                 defers_large,
                 audits: self.verify_all,
                 removal: &removal,

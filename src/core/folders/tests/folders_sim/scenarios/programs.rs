@@ -2,7 +2,7 @@
 
 use kith_folders::folders::event::Command;
 
-use super::{A_WHILE, members, play};
+use super::{A_WHILE, members, play, replicas};
 use crate::world::{SECOND, Setup, World};
 
 fn write_all(world: &mut World, directory: &str, count: usize) {
@@ -31,7 +31,7 @@ fn watch(world: &mut World, law: impl Fn(&World, usize) -> bool) {
 
 #[test]
 fn objects_arrive_before_their_branch_and_leave_after_their_pack_has_arrived() {
-    play(members(3), |world| {
+    let scenario = |world: &mut World| {
         write_all(world, ".git/objects/ab", 70);
         world.write(0, ".git/refs/heads/main");
         watch(world, |world, i| {
@@ -43,7 +43,9 @@ fn objects_arrive_before_their_branch_and_leave_after_their_pack_has_arrived() {
             count_in(world, i, ".git/objects/ab") == 70
                 || count_in(world, i, ".git/objects/pack") == 2
         });
-    });
+    };
+    play(members(3), scenario);
+    replicas::play(replicas::apart(2), scenario);
 }
 
 #[test]

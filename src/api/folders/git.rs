@@ -1,0 +1,32 @@
+//! Explains conflicts among git's own files. PURE.
+
+use super::notices::{FolderNotice, NoticeKind};
+use crate::folders::git::GitFile;
+use crate::folders::winner_of;
+
+/// The notice about the conflict copy of a reference or an index.
+pub(super) fn diverged(copy: &str) -> Option<FolderNotice> {
+    let file = GitFile::of(copy)?;
+    let name = file.branch().unwrap_or(file.name);
+    let advice = if file.branch().is_some() {
+        "on one device, run git stash -u, merge that branch, and delete it"
+    } else if name.starts_with("refs/stash") {
+        "run git stash store with that name, and delete it with git update-ref -d"
+    } else if name.starts_with("refs/") {
+        "look at it with git show, and delete it with git update-ref -d"
+    } else {
+        "run git reset, or the next commit may undo another one; then delete that file"
+    };
+    let text = format!(
+        "two devices have changed {} in {}; one side is now {name}",
+        winner_of(name)?,
+        file.repository
+    );
+    Some(FolderNotice {
+        kind: NoticeKind::Diverged,
+        problem: false,
+        text,
+        advice: Some(advice.into()),
+        fixes: Vec::new(),
+    })
+}
