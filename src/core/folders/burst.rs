@@ -17,6 +17,8 @@ use crate::mesh::Time;
 const GAP: Duration = Duration::from_secs(10);
 /// A burst is judged after this pause. By then, the new names of moved files have been seen.
 const QUIET: Duration = Duration::from_secs(2);
+/// How long git's own files may arrive after those of a member's work tree.
+const GIT_AWAITED: Duration = Duration::from_secs(20);
 /// This many files are a mass change in any folder.
 const MANY: u64 = 100;
 /// This many files are a mass change if they are a quarter of the folder.
@@ -498,6 +500,13 @@ impl Burst {
     /// What has been counted so far.
     pub fn change(&self) -> &MassChange {
         &self.change
+    }
+
+    /// Whether only work trees make this a mass change, and git may yet explain them. If a rename
+    /// overtakes a checkout, git's own files come only under the new name.
+    pub fn may_be_git(&self, now: Time) -> bool {
+        let personal = self.places.get(&Area::Personal).map_or(0, |at| self.areas[*at].1.total());
+        !self.are_many(personal) && self.suspected_at.is_none_or(|at| now.since(at) < GIT_AWAITED)
     }
 
     /// The time up to which all changes must be known before an alert is raised.

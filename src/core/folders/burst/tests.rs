@@ -159,3 +159,14 @@ fn deletions_raise_no_alert_while_their_new_paths_may_be_on_their_way() {
     assert!(changes.0.review(Time(0) + GAP, 9, true).unwrap().change.dismissed);
     assert!(!changes.0.review(Time(0) + GAP + MOVES_AWAITED, 9, false).unwrap().change.dismissed);
 }
+
+#[test]
+fn only_the_alert_about_a_work_tree_waits_for_git_and_not_for_long() {
+    for (directory, waits) in [("code", true), ("photos", false)] {
+        let mut changes = Changes::among(200);
+        (0..150).for_each(|number| changes.rewrite(&format!("{directory}/{number}"), number, 999));
+        changes.0.review(Time(0), 9, false);
+        assert_eq!(changes.0.may_be_git(Time(0) + GAP), waits);
+        assert!(!changes.0.may_be_git(Time(0) + GIT_AWAITED));
+    }
+}

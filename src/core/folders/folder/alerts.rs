@@ -219,7 +219,7 @@ impl Alerts {
         };
         self.local.take_if(|burst| !goes_on(burst, settling));
         self.remote.retain(|by, burst| {
-            burst.is_incomplete = !self.midway.is_empty();
+            burst.is_incomplete = !self.midway.is_empty() || !all && burst.may_be_git(turn.now);
             let goes_on = goes_on(burst, fetching);
             if burst.is_mass() {
                 self.preludes.remove(by);
