@@ -63,6 +63,11 @@ fn a_database_that_never_rests_is_copied_and_a_program_without_a_timeout_never_f
                 thread::sleep(Duration::from_millis(10));
             }
         });
+        if mode == "wal" {
+            wait_until("no reader blocks a checkpoint", || {
+                program.run("pragma wal_checkpoint(truncate)") == "0"
+            });
+        }
     }
 }
 
@@ -79,6 +84,7 @@ fn a_paced_database_is_named_and_is_sent_after_its_program_has_ended() {
         thread::sleep(Duration::from_millis(500));
         let status = desk.status();
         mentions(&status["busy"], "a.db")
+            && mentions(&status["safety"]["only_here_paths"], "a.db")
             && status["scanning"] == false
             && status["state"] == "scanning"
     });
@@ -169,4 +175,20 @@ fn a_log_that_a_rename_has_left_behind_is_reported() {
     sync(&[&desk, &nas]);
     assert_eq!(names(&nas.files()), ["b.db"]);
     assert_eq!(rows(&nas, "b.db"), 1);
+}
+
+#[test]
+#[ignore = "system: needs python3"]
+fn the_journal_that_a_pause_leaves_goes_when_the_program_closes_its_database() {
+    let [desk, nas] = sharing(["desk", "nas"]);
+    for mode in ["wal", "delete"] {
+        let program = Program::create(&desk, mode, mode);
+        let journal = desk.path(&format!("{mode}-journal"));
+        desk.sh(&format!("touch -d @946684800 empty; mv empty notes/{mode}-journal"));
+        sync(&[&desk, &nas]);
+        assert!(journal.exists(), "the program may be opening it");
+        drop(program);
+        wait_until("it is gone", || !journal.exists());
+    }
+    assert_eq!(names(&converge(&[&desk, &nas])), ["delete", "wal"]);
 }

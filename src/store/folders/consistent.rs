@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use super::created::create_whole;
 use super::database::{Database, Written};
+use super::git::index::is_unwritable;
 use super::root::Place;
 use super::site::Site;
 use super::stamp::{CLOCK_STEP, stamp, unsettled};
@@ -26,8 +27,10 @@ const GAP_AWAITED: Duration = Duration::from_secs(1);
 const GAP_POLL: Duration = Duration::from_millis(1);
 /// How long a file is watched for a sign that it is a database.
 const SIGN_AWAITED: Duration = Duration::from_millis(100);
-/// The longest delay of a program. Its other connections commonly wait for five seconds.
+/// The longest delay of a program for one copy. Its other connections commonly wait five seconds.
 const PAUSE_MAX: Duration = Duration::from_secs(3);
+/// The date by which kith knows its own empty journals. FAT can store it.
+const OWN_JOURNAL_NS: i64 = 946_684_800_000_000_000;
 const READ_BYTES: usize = 1 << 20;
 const BLOCK_BYTES: usize = 4 << 10;
 
@@ -48,9 +51,10 @@ impl Original<'_> {
             }
             Ok(true)
         })?;
+        let mut pause_left = PAUSE_MAX;
         for _ in 0..PATCHES_MAX {
-            is_consistent = is_consistent
-                || self.paused(|until| self.attempt(copy, || self.patch(copy, until)))?;
+            let patch = |until| self.attempt(copy, || self.patch(copy, until));
+            is_consistent = is_consistent || self.paused(&mut pause_left, patch)?;
         }
         Ok(is_consistent)
     }
@@ -117,12 +121,17 @@ impl Original<'_> {
     }
 
     /// Runs `work` between two transactions if that is possible, and then tells it when to end.
-    fn paused(&self, work: impl FnOnce(Option<Instant>) -> io::Result<bool>) -> io::Result<bool> {
+    fn paused(
+        &self,
+        left: &mut Duration,
+        work: impl FnOnce(Option<Instant>) -> io::Result<bool>,
+    ) -> io::Result<bool> {
         let database = self.database();
         let meta = self.file.meta()?;
-        let may_pause = self.place.abilities.notifies
+        let may_pause = !left.is_zero()
+            && self.place.abilities.notifies
             && may_be_database(meta.bytes)
-            && unless_gone(self.place.dir.stat(&database.companion(LOG)))?.is_none()
+            && database.regular(LOG)?.is_none()
             && !matches!(Lease::take(self.file, Tolerate::Readers), Use::Unknown);
         let begun = Instant::now();
         let mut is_database = false;
@@ -135,7 +144,10 @@ impl Original<'_> {
                 && database.overlay(&meta)?.is_none()
                 && journal.meta()?.links > 0
             {
-                return work(Some(Instant::now() + PAUSE_MAX));
+                let until = Instant::now() + *left;
+                let result = work(Some(until));
+                *left = until.saturating_duration_since(Instant::now());
+                return result;
             }
             thread::sleep(GAP_POLL);
         }
@@ -143,15 +155,39 @@ impl Original<'_> {
     }
 
     /// Opens the journal, or else an empty one, which means nothing to SQLite. That one stays until
-    /// the next commit, because a program may already be opening it.
+    /// the next commit or [`clear_own_journal`], because a program may already be opening it.
     fn open_journal(&self) -> io::Result<Option<File>> {
         let dir = &self.place.dir;
         let name = self.database().companion(JOURNAL);
         if unless_gone(dir.stat(&name))?.is_none() {
             create_whole(self.site, dir, &name, |journal| {
-                journal.set_access(&self.file.access()?, false)
+                journal.set_access(&self.file.access()?, false)?;
+                journal.set_modified(OWN_JOURNAL_NS).map(drop)
             })?;
         }
         unless_gone(dir.open_file(&name))
     }
+}
+
+/// Removes the empty journal that a pause has left, unless a program may write to the database.
+pub(super) fn clear_own_journal(database: Database) -> io::Result<()> {
+    let name = database.companion(JOURNAL);
+    let is_own = || {
+        let journal = database.regular(JOURNAL)?;
+        io::Result::Ok(
+            journal.is_some_and(|it| it.bytes == 0 && it.modified_ns() == OWN_JOURNAL_NS),
+        )
+    };
+    if !is_own()? {
+        return Ok(());
+    }
+    let file = unless_gone(database.dir.open_file(database.name))?;
+    let lease = file.as_ref().map(|file| Lease::take(file, Tolerate::Readers));
+    if matches!(lease, None | Some(Use::Free(_))) && is_own()? {
+        match unless_gone(database.dir.remove_file(&name)) {
+            Err(error) if is_unwritable(&error) => log::debug!("an empty journal stays: {error}"),
+            removed => drop(removed?),
+        }
+    }
+    Ok(())
 }

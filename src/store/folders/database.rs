@@ -104,6 +104,11 @@ impl Database<'_> {
         [self.name, ending.as_bytes()].concat()
     }
 
+    /// The metadata of a companion.
+    pub fn regular(self, ending: &str) -> io::Result<Option<Meta>> {
+        regular(self.dir, &self.companion(ending))
+    }
+
     fn head_of(self, ending: &str) -> io::Result<Vec<u8>> {
         Ok(head(self.dir, &self.companion(ending))?.unwrap_or_default())
     }
@@ -152,9 +157,7 @@ impl Database<'_> {
             return Ok(None);
         }
         for ending in [JOURNAL, LOG] {
-            if let Some(meta) =
-                regular(self.dir, &self.companion(ending))?.filter(|meta| meta.bytes > 0)
-            {
+            if let Some(meta) = self.regular(ending)?.filter(|meta| meta.bytes > 0) {
                 let header = self.head_of(ending)?;
                 if ending == LOG && is_log(&header) || ending == JOURNAL && is_hot_journal(&header)
                 {

@@ -9,7 +9,7 @@ use std::thread;
 use std::time::Duration;
 
 use super::super::applier::foreign;
-use super::super::consistent::Original;
+use super::super::consistent::{Original, clear_own_journal};
 use super::super::database::{Database, Overlay, is_companion, is_orphan, stamp_with};
 use super::super::git;
 use super::super::hash::{self, Piece, PieceHasher};
@@ -22,7 +22,7 @@ use crate::folders::git::{GitFile, PACKED_REFS, is_index, is_users};
 use crate::folders::index::{FolderPath, Row, Seen, Stamp};
 use crate::folders::layout::FILE_BYTES_MAX;
 use crate::folders::scan::{Damage, Found, Notice, Target};
-use crate::folders::sqlite::{database_of, may_be_database};
+use crate::folders::sqlite::{JOURNAL, database_of, may_be_database};
 use crate::os::lease::{Lease, Tolerate, Use, has_locks};
 use crate::os::{CAPABILITIES, File, FileType, Meta, is_gone, processes, unless_gone};
 use crate::pieces::names::real;
@@ -194,6 +194,15 @@ impl Inspector<'_> {
             return Ok(Step::Done(Outcome::Unreported));
         }
         let located = self.locate(path)?.filter(|(_, meta)| !filter.ignores(path, meta.is_dir()));
+        if let Some((place, meta)) = &located {
+            let name = split(path).1;
+            let closed = (target.notice.verify && may_be_database(meta.bytes)).then_some(name);
+            if let Some(database) =
+                closed.or(name.strip_suffix(JOURNAL).filter(|_| meta.bytes == 0))
+            {
+                clear_own_journal(Database { dir: &place.dir, name: &real(database) })?;
+            }
+        }
         let is_indexed = row.as_ref().is_some_and(|row| row.entry.kind.content().is_some());
         if located.as_ref().map_or(is_indexed, |(_, meta)| meta.is_file())
             && self.is_companion(path)?
