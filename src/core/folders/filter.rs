@@ -282,7 +282,8 @@ impl Filter {
     }
 }
 
-fn is_covered(path: &str, paths: &BTreeSet<String>) -> bool {
+/// Whether a path is one of these, or lies below one.
+pub(super) fn is_covered(path: &str, paths: &BTreeSet<String>) -> bool {
     !paths.is_empty() && (paths.contains(path) || above(path).any(|above| paths.contains(above)))
 }
 

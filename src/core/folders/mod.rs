@@ -25,6 +25,7 @@ mod holder;
 pub mod index;
 mod key;
 pub mod layout;
+mod limit;
 mod link_budget;
 mod member;
 mod outbox;

@@ -10,10 +10,10 @@ use super::event::{Effect, FilePart};
 use super::frame::{FolderFrame, NamedPart, PARTS_MAX};
 use super::holder::Holder;
 use super::key::FolderId;
+use super::limit::Limit;
 use crate::backoff;
 use crate::mesh::{NodeId, Time};
 use crate::pieces::deadline::{PATIENCE, patience_for};
-use crate::pieces::rate_limit::ByteRateLimit;
 use crate::wire::bounded::{List, Text};
 
 /// The bit that marks numbers of requests about folders. The exchange never sets this bit in the numbers of its
@@ -184,9 +184,7 @@ impl Peer {
 #[derive(Debug)]
 pub(super) struct Requests {
     /// Bytes a second that may be asked for.
-    limit: ByteRateLimit,
-    /// The same rate for urgent parts alone. They wait only for each other, and the other parts make up for them.
-    urgent_limit: ByteRateLimit,
+    limit: Limit,
     next: u64,
     /// Bytes of all open requests, and of the bundles that are being filled.
     open: u64,
@@ -202,8 +200,7 @@ pub(super) struct Requests {
 impl Requests {
     pub fn new(limit: u64) -> Requests {
         Requests {
-            limit: ByteRateLimit::new(limit),
-            urgent_limit: ByteRateLimit::new(limit),
+            limit: Limit::new(limit),
             next: 0,
             open: 0,
             received: BTreeMap::new(),
@@ -215,7 +212,6 @@ impl Requests {
 
     pub fn configure(&mut self, now: Time, limit: u64) {
         self.limit.configure(now, limit);
-        self.urgent_limit.configure(now, limit);
     }
 
     /// A peer understands bundles, and perhaps deltas.
@@ -227,7 +223,7 @@ impl Requests {
 
     /// The exchange has requested bytes. The limit here counts them, too.
     pub fn asked_elsewhere(&mut self, now: Time, bytes: u32) {
-        self.limit.take(now, u64::from(bytes));
+        self.limit.take(now, bytes, false);
     }
 
     /// The holder with the fewest open requests, among those with the fewest timeouts. None if none of those can take
@@ -253,13 +249,12 @@ impl Requests {
 
     /// Whether a folder may request nothing more in this manner now, from any peer.
     pub fn is_full(&self, folder: FolderId, now: Time, manner: Manner) -> bool {
-        let (room, limit) = match manner {
-            Manner::Urgent => (URGENT_ROOM.1, &self.urgent_limit),
-            Manner::Alone | Manner::Bundled => (0, &self.limit),
-        };
+        let is_urgent = manner == Manner::Urgent;
+        let room = if is_urgent { URGENT_ROOM.1 } else { 0 };
         let own = self.open + self.received.get(&folder).unwrap_or(&0);
         let all = self.open + self.received.values().sum::<u64>();
-        all >= BYTES_MAX + room && own >= FOLDER_BYTES_MIN + room || !limit.ready(now)
+        all >= BYTES_MAX + room && own >= FOLDER_BYTES_MIN + room
+            || !self.limit.of(is_urgent).ready(now)
     }
 
     /// Puts sorted folders into the order in which they may request. They take turns, or the first would use up a limit.
@@ -283,10 +278,7 @@ impl Requests {
         if !peer.deltas {
             part.part = part.part.plain();
         }
-        self.limit.take(now, part.bytes().into());
-        if manner == Manner::Urgent {
-            self.urgent_limit.take(now, part.bytes().into());
-        }
+        self.limit.take(now, part.bytes(), manner == Manner::Urgent);
         self.last_folder = Some(part.folder);
         self.open += u64::from(part.bytes());
         let Some(most) =
@@ -467,7 +459,7 @@ impl Requests {
         let deadlines =
             self.peers.values().filter(|peer| !peer.open.is_empty()).map(|peer| peer.deadline);
         let bundles = self.peers.values().filter_map(|peer| Some(peer.filling.as_ref()?.1));
-        let limits = [self.limit.next_at(), self.urgent_limit.next_at()];
+        let limits = [false, true].map(|urgent| self.limit.of(urgent).next_at());
         let waits = pauses.chain(limits).filter(|until| *until > now);
         waits.chain(deadlines).chain(bundles).min()
     }

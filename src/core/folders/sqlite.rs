@@ -110,8 +110,7 @@ impl Log {
             pages: None,
         };
         log.checksum = log.summed(log.checksum, &header[..24]);
-        let is_valid = page_bytes.is_power_of_two()
-            && (PAGE_BYTES_MIN..=PAGE_BYTES_MAX).contains(&page_bytes)
+        let is_valid = journal::is_size(page_bytes, PAGE_BYTES_MIN)
             && log.checksum == [number(header, 24), number(header, 28)];
         is_valid.then_some(log)
     }

@@ -8,6 +8,7 @@ use super::event::{Effect, FileState, Limits};
 use super::frame::FolderFrame;
 use super::key::FolderId;
 use super::layout::Part;
+use super::limit::Limit;
 use super::requests::BUNDLE_BYTES_MAX;
 use crate::mesh::{NodeId, Time};
 use crate::pieces::frame::Reject;
@@ -46,35 +47,6 @@ struct Peer {
     urgent: Queue,
     ordinary: Queue,
     limit: Limit,
-}
-
-/// A limit under which urgent chunks wait only for each other. The others make up for them.
-#[derive(Debug)]
-struct Limit {
-    all: ByteRateLimit,
-    urgent: ByteRateLimit,
-}
-
-impl Limit {
-    fn new(rate: u64) -> Limit {
-        Limit { all: ByteRateLimit::new(rate), urgent: ByteRateLimit::new(rate) }
-    }
-
-    fn configure(&mut self, now: Time, rate: u64) {
-        self.all.configure(now, rate);
-        self.urgent.configure(now, rate);
-    }
-
-    fn of(&self, urgent: bool) -> &ByteRateLimit {
-        if urgent { &self.urgent } else { &self.all }
-    }
-
-    fn take(&mut self, now: Time, bytes: u32, urgent: bool) {
-        self.all.take(now, bytes.into());
-        if urgent {
-            self.urgent.take(now, bytes.into());
-        }
-    }
 }
 
 /// The requests of all peers.
@@ -192,7 +164,8 @@ impl Uploads {
         {
             let urgent = peer.urgent.has_work();
             let queue = if urgent { &mut peer.urgent } else { &mut peer.ordinary };
-            let portion = peer.limit.all.portion(self.limit.all.portion(queue.chunk_bytes));
+            let portion =
+                peer.limit.of(false).portion(self.limit.of(false).portion(queue.chunk_bytes));
             let Some((request, upload)) = queue.next() else { return };
             let bytes = portion.min(upload.bytes - upload.offset);
             upload.chunk = bytes;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::FolderView;
 use crate::folders::entry::Entry;
-use crate::folders::filter::is_rules_file;
+use crate::folders::filter::{is_covered, is_rules_file};
 use crate::folders::index::{FolderPath, above, fnv1a, is_within};
 use crate::folders::member::Member;
 use crate::folders::state::FolderState;
@@ -108,9 +108,7 @@ impl Exclusions {
 
     /// Notes a member's entry for a path that is left out.
     pub fn note_ignored(&mut self, path: &str, entry: &Entry, folder: &FolderView) {
-        if !excluded(folder)
-            .is_some_and(|all| above(path).chain([path]).any(|one| all.contains(one)))
-        {
+        if !excluded(folder).is_some_and(|all| is_covered(path, all)) {
             return;
         }
         // A member may be behind with the rename.

@@ -67,6 +67,9 @@ fn a_hung_peer_leaves_room_for_others_and_loses_its_requests() {
     assert_eq!(requests.least_busy(&[hung, good], deadline, Bundled), Some(good));
     let alone = requests.least_busy(&[hung], deadline, Bundled);
     assert_eq!(alone, Some(hung), "the only holder is tried again");
+    requests.add(deadline, hung, piece("film", 1 << 33), Bundled, &mut out);
+    let next = [Bundled, Urgent].map(|manner| requests.least_busy(&[hung], deadline, manner));
+    assert_eq!(next, [None, Some(hung)], "an edit does not wait for that attempt");
 }
 
 #[test]

@@ -65,7 +65,7 @@ pub fn rollback<E>(
     Ok(Some(Rollback { page_bytes: page_bytes as usize, database_bytes, pages }))
 }
 
-fn is_size(bytes: u32, least: u32) -> bool {
+pub(super) fn is_size(bytes: u32, least: u32) -> bool {
     bytes.is_power_of_two() && (least..=PAGE_BYTES_MAX).contains(&bytes)
 }
 

@@ -57,7 +57,7 @@ impl World {
         self.changed(i, path);
     }
 
-    fn save_file(&mut self, i: usize, path: &str, kind: Kind) {
+    pub fn save_file(&mut self, i: usize, path: &str, kind: Kind) {
         let reachable = self.can_reach(i, path);
         let tree = &mut self.machines[i].store.tree;
         if !reachable || tree.is_directory(path) || !tree.make_above(path) {

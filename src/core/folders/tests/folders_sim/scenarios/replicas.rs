@@ -1,6 +1,6 @@
 //! Members that sync only through an encrypted replica.
 
-use kith_folders::folders::entry::Kind;
+use kith_folders::folders::entry::{Content, Kind};
 use kith_folders::folders::event::{Answer, Command};
 use kith_folders::folders::is_conflict;
 use kith_folders::folders::replica::archive::Moment;
@@ -412,6 +412,18 @@ fn a_busy_file_is_uploaded_at_growing_intervals_and_at_once_for_a_wait() {
             world.command(0, Command::Rescan { verify: false });
         }
         world.run_for(if waits { 5 * SECOND } else { 600 * SECOND });
+        assert_eq!(world.recovered_files(), world.files(0));
+    }
+}
+
+#[test]
+fn closing_a_busy_file_ends_its_wait_for_a_replica_too() {
+    let mut world = synced(1, apart(1));
+    for number in 1..=5 {
+        let mut content = Content { bytes: 1 << 20, hash: [0; 32] };
+        content.hash[0] = number;
+        world.save_file(0, "database", Kind::File { content, executable: false });
+        world.run_for(3 * SECOND);
         assert_eq!(world.recovered_files(), world.files(0));
     }
 }
