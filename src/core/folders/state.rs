@@ -62,8 +62,19 @@ pub struct FolderState {
 pub struct Renames {
     /// The hashes of the paths that are or were excluded.
     pub(super) once_excluded: BTreeSet<u64>,
-    /// Git repositories that have come or gone, each with the date of its creation; oldest first.
-    pub(super) repositories: Vec<(String, i64)>,
+    /// Oldest first.
+    pub(super) repositories: Vec<Repository>,
+}
+
+/// A git repository that has come or gone.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Repository {
+    /// The path of its `.git`.
+    pub git: String,
+    /// The date of its `description`.
+    pub created_ns: i64,
+    /// When this node has last seen it come or go, Unix milliseconds.
+    pub noted_ms: u64,
 }
 
 /// Ends the alerts about the mass changes of one node whose last file changed in an interval. The times are by that

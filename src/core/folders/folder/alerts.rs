@@ -102,7 +102,8 @@ impl Alerts {
     ) -> bool {
         let (dates, old, new) = ((old.modified_ns, new.modified_ns), &old.kind, &new.kind);
         if old.has_content() || new.has_content() {
-            self.repositories.note(path, if new.has_content() { dates.1 } else { dates.0 });
+            let created_ns = if new.has_content() { dates.1 } else { dates.0 };
+            self.repositories.note(path, created_ns, turn.unix_ms);
         }
         let mut is_mass = false;
         if Burst::is_loss(old, new) {
@@ -141,7 +142,7 @@ impl Alerts {
         let old = row.as_ref().map_or(&Kind::Deleted, Row::kind);
         let mut versions = [entry].into_iter().chain(row.as_ref().map(|row| &row.entry));
         if let Some(file) = versions.find(|one| one.kind.has_content()) {
-            self.repositories.note(path, file.modified_ns);
+            self.repositories.note(path, file.modified_ns, turn.unix_ms);
         }
         // Later changes of a busy author would make a confirmed deletion part of a new alert.
         if !entry.kind.is_live() && self.agreed.is_dismissed(&entry.by, entry.version.latest()) {

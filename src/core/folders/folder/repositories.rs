@@ -4,15 +4,16 @@
 
 use super::FolderView;
 use crate::folders::index::Seen;
+use crate::folders::state::Repository;
 
 /// Maximum number of remembered repositories.
 const KNOWN_MAX: usize = 256;
-/// The deletions of one rename are at most this far apart, nanoseconds.
-const RENAME_TAKES_NS: u64 = 1_800_000_000_000;
+/// The changes of one rename are at most this far apart, milliseconds.
+const RENAME_TAKES_MS: u64 = 1_800_000;
 
-/// The repositories that have come or gone, each with its date; oldest first.
+/// The repositories that have come or gone; oldest first.
 #[derive(Debug, Default)]
-pub(super) struct Repositories(pub Vec<(String, i64)>);
+pub(super) struct Repositories(pub Vec<Repository>);
 
 /// The latest known state of a repository's `description`.
 fn description(git: &str, folder: &FolderView) -> Option<Seen> {
@@ -23,10 +24,10 @@ fn description(git: &str, folder: &FolderView) -> Option<Seen> {
 
 impl Repositories {
     /// Notes the date of a file that comes or goes.
-    pub fn note(&mut self, path: &str, modified_ns: i64) {
+    pub fn note(&mut self, path: &str, created_ns: i64, noted_ms: u64) {
         if let Some(git) = path.strip_suffix("/description").filter(|git| git.ends_with(".git")) {
-            self.0.retain(|(known, _)| known != git);
-            self.0.push((git.to_owned(), modified_ns));
+            self.0.retain(|known| known.git != git);
+            self.0.push(Repository { git: git.to_owned(), created_ns, noted_ms });
             self.0.drain(..self.0.len().saturating_sub(KNOWN_MAX));
         }
     }
@@ -34,18 +35,24 @@ impl Repositories {
     /// Whether a path was the `HEAD` of a repository that went at about this time.
     pub fn was_head(&self, path: &str, at_ns: i64, folder: &FolderView) -> bool {
         let git =
-            path.strip_suffix("/HEAD").filter(|git| self.0.iter().any(|(known, _)| known == git));
+            path.strip_suffix("/HEAD").filter(|git| self.0.iter().any(|known| known.git == *git));
         git.and_then(|git| description(git, folder)).is_some_and(|gone| {
-            !gone.kind.is_live() && gone.modified_ns.abs_diff(at_ns) <= RENAME_TAKES_NS
+            !gone.kind.is_live() && gone.modified_ns.abs_diff(at_ns) / 1_000_000 <= RENAME_TAKES_MS
         })
     }
 
-    /// Whether a repository is gone from its path, or `is_going`, and is at another.
+    /// Whether a repository is gone from its path, or `is_going`, and has just come to another.
+    /// An earlier copy has the same date, but may lack all work since.
     pub fn is_renamed(&self, git: &str, is_going: bool, folder: &FolderView) -> bool {
         // A change that was noted and is not wanted now will be offered again.
         let is_there = |git: &str| description(git, folder).is_none_or(|seen| seen.kind.is_live());
-        let Some((_, date)) = self.0.iter().find(|(known, _)| known == git) else { return false };
-        let mut names = self.0.iter().filter(|(_, same)| same == date).map(|(name, _)| name);
-        names.any(|name| name != git && is_there(name)) && (is_going || !is_there(git))
+        let Some(old) = self.0.iter().find(|known| known.git == git) else { return false };
+        let is_new_name = |new: &Repository| {
+            new.git != git
+                && new.created_ns == old.created_ns
+                && new.noted_ms.abs_diff(old.noted_ms) <= RENAME_TAKES_MS
+                && is_there(&new.git)
+        };
+        self.0.iter().any(is_new_name) && (is_going || !is_there(git))
     }
 }

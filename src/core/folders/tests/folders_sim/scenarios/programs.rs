@@ -71,6 +71,24 @@ fn a_repository_that_is_checked_out_and_renamed_raises_no_alert_but_a_deleted_on
 }
 
 #[test]
+fn an_old_copy_of_a_repository_does_not_hide_its_deletion() {
+    play(members(2), |world| {
+        for path in ["work/.git/HEAD", "work/.git/description"] {
+            world.write(0, path);
+            let copy = path.replace("work", "copy");
+            let tree = &mut world.machines[0].store.tree;
+            tree.put(&copy, tree.nodes[path].seen.clone());
+            world.notice(0, &copy, 0);
+        }
+        write_all(world, "work", 40);
+        world.run_for(3_600 * SECOND);
+        world.delete(0, "work");
+        world.wait();
+        assert!(world.all().all(|i| world.row(i).alerts.len() == 1));
+    });
+}
+
+#[test]
 fn photos_that_are_renumbered_slowly_raise_no_alert() {
     play(members(2), |world| {
         write_all(world, "photos", 40);
