@@ -1,6 +1,6 @@
 //! Git repositories.
 
-use super::machine::{Machine, converge, mentions, running, sync};
+use super::machine::{Machine, converge, mentions, running, share, sync};
 
 /// Runs a script in the repository. `save NAME` commits a new file.
 #[track_caller]
@@ -77,8 +77,9 @@ fn commits_on_two_devices_stay_reachable_and_the_advice_merges_them() {
         }
         git(
             &desk,
-            "b=$(git branch --list '*.conflict-*'); git stash -u; git merge $b; git branch -d $b
-             rm .git/index.conflict-*",
+            "b=$(git branch --list '*.conflict-*'); echo key >private
+             git read-tree $b; git stash; git merge $b; git branch -d $b
+             test -z \"$(git log --all -- private)\"; rm private .git/index.conflict-*",
         );
         sync(&[&desk, &lap]);
         assert_eq!(git(&lap, "git status -s; git ls-files"), "desk\nfirst\nlap\n");
@@ -129,6 +130,48 @@ fn gc_deletes_no_object_that_a_commit_on_another_device_needs() {
     for machine in [&desk, &lap] {
         assert_eq!(git(machine, "git fsck >&2; git show main:old"), "old\n");
     }
+}
+
+#[test]
+#[ignore = "system: needs git"]
+fn nor_does_it_if_the_commit_came_through_a_third_device_before_the_gc() {
+    let [mut desk, mut lap, nas] = running(["desk", "lap", "nas"]);
+    git(&desk, "git init -qb main --template=; save root; git switch -qc old; save old");
+    git(&desk, "git switch -q main");
+    share(&[&desk, &lap, &nas]);
+    lap.stop();
+    git(&lap, "git merge old");
+    nas.folder(&["pause", "notes"]);
+    desk.folder(&["pause", "notes"]);
+    // The commit is older than the last contact of desk and nas, and gc is younger.
+    lap.start();
+    lap.folder(&["rescan", "notes"]);
+    lap.stop();
+    nas.folder(&["resume", "notes"]);
+    desk.folder(&["resume", "notes"]);
+    sync(&[&desk, &nas]);
+    desk.stop();
+    lap.start();
+    sync(&[&lap, &nas]);
+    lap.stop();
+    git(&desk, "git branch -D old; git reflog expire --expire=now --all; git gc -q --prune=now");
+    desk.start();
+    sync(&[&desk, &nas]);
+    sync(&[&desk, &nas]);
+    for machine in [&desk, &nas] {
+        assert_eq!(git(machine, "git fsck >&2; git show main:old"), "old\n");
+    }
+}
+
+#[test]
+#[ignore = "system: needs git"]
+fn gc_frees_space_on_all_devices_once_it_has_seen_their_commits() {
+    let [desk, lap] = repository("");
+    git(&lap, "save second; echo unwanted | git hash-object -w --stdin");
+    sync(&[&lap, &desk]);
+    git(&desk, "git gc -q --prune=now");
+    sync(&[&desk, &lap]);
+    assert_eq!(git(&lap, "git fsck --strict; git count-objects"), "0 objects, 0 kilobytes\n");
 }
 
 #[test]

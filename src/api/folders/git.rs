@@ -9,7 +9,9 @@ pub(super) fn diverged(copy: &str) -> Option<FolderNotice> {
     let file = GitFile::of(copy)?;
     let name = file.branch().unwrap_or(file.name);
     let advice = if file.branch().is_some() {
-        "on one device, run git stash -u, merge that branch, and delete it"
+        // `git stash -u` would also put files that are kept private into the repository.
+        "on one device, run git read-tree with that name and git stash; then merge that branch, \
+         and delete it"
     } else if name.starts_with("refs/stash") {
         "run git stash store with that name, and delete it with git update-ref -d"
     } else if name.starts_with("refs/") {

@@ -127,6 +127,8 @@ pub enum Obstacle {
     Failed(WriteError),
     /// Neither half of a move is made, because a program uses the file. The text says which.
     MoveWaits(String),
+    /// A commit that `git gc` has not seen may need the object; see [`Apply::is_collection`].
+    Needed,
 }
 
 /// Why the disk does not take a change.
@@ -710,4 +712,8 @@ pub struct Apply {
     /// Whether this is a single edit, which may go ahead of the changes that wait for the disk.
     #[serde(skip)]
     pub urgent: bool,
+    /// Whether a member's `git gc` has deleted this object. It stays if a branch has a commit that
+    /// the member did not have then.
+    #[serde(skip)]
+    pub is_collection: bool,
 }

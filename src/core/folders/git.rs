@@ -109,10 +109,16 @@ pub fn is_users(reference: &[u8]) -> bool {
 /// The user's references in [`PACKED_REFS`], each with its path in the repository and its object.
 pub fn packed_branches(text: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
     text.split_inclusive(|byte| *byte == b'\n').filter_map(|line| {
-        let digits = line.iter().take_while(|byte| byte.is_ascii_hexdigit()).count();
-        let name = line[digits..].strip_prefix(b" ")?.strip_suffix(b"\n")?;
-        (matches!(digits, 40 | 64) && is_users(name)).then_some((name, &line[..digits]))
+        let commit = commit_of(line)?;
+        let name = line[commit.len()..].strip_prefix(b" ")?.strip_suffix(b"\n")?;
+        is_users(name).then_some((name, commit))
     })
+}
+
+/// The name of an object with which a reference or a line of [`PACKED_REFS`] begins.
+pub fn commit_of(text: &[u8]) -> Option<&[u8]> {
+    let digits = text.iter().take_while(|byte| byte.is_ascii_hexdigit()).count();
+    matches!(digits, 40 | 64).then_some(&text[..digits])
 }
 
 /// The time of the last line of a reference's log, Unix nanoseconds.

@@ -1,7 +1,6 @@
 //! The conversation with one connected member: digests, entries a few messages at a time, and progress reports.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::ops::Range;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -90,8 +89,6 @@ pub(super) struct Member {
     pub unverified: bool,
     /// Whether it has sent entries, and has yet to report that they were all.
     pub is_midway: bool,
-    /// From the last contact to this one, Unix milliseconds.
-    pub apart_ms: Range<u64>,
     /// Paths whose entries must still be sent to the member.
     outbox: Outbox,
     /// At most this many of the entries that the member has taken are still to be applied. Those that fail do not count,
@@ -150,7 +147,6 @@ impl Member {
             modern,
             unverified: false,
             is_midway: false,
-            apart_ms: 0..0,
             outbox: Outbox::default(),
             pending: 0,
             taken_since_probe: 0,

@@ -212,6 +212,7 @@ impl Bench {
             export: None,
             moved_from: None,
             urgent: false,
+            is_collection: false,
         }
     }
 

@@ -143,11 +143,6 @@ impl Folder {
         member.unverified = writer.is_some()
             && !self.view().has_write_key(&peer)
             && self.view().role(&peer) == FolderRole::Write;
-        member.apart_ms = self
-            .state
-            .members
-            .get(&peer)
-            .map_or(0..0, |record| record.last_contact_ms..turn.unix_ms);
         self.members.insert(peer, member);
         self.contact(peer, turn).met();
         self.state_changed(turn.now);

@@ -7,7 +7,7 @@ use super::{Folder, Turn, view};
 
 use crate::folders::entry::{Entry, Kind, Verdict};
 use crate::folders::event::{Apply, Effect, Obstacle, WriteError};
-use crate::folders::git::GitFile;
+use crate::folders::git::order::Phase;
 use crate::folders::history::Fate;
 use crate::folders::holder::Holder;
 use crate::folders::index::{FolderPath, Row, Seen, Stamp, is_within};
@@ -70,10 +70,6 @@ impl Folder {
             }
             Verdict::Take { .. } => {
                 self.drop_want(&path, turn);
-                if self.keeps_object(peer, &path, &entry, turn) {
-                    return;
-                }
-
                 if self.index.get(&path).is_some()
                     || !self.view().is_collected(&entry) && self.has_room(turn)
                 {
@@ -95,35 +91,26 @@ impl Folder {
         }
     }
 
-    /// Publishes an object again if `git gc` has deleted it beside a commit on another device.
-    fn keeps_object(
-        &mut self,
-        peer: &Holder,
-        path: &FolderPath,
-        deletion: &Entry,
-        turn: &mut Turn,
-    ) -> bool {
-        let member = peer.member().and_then(|id| self.members.get(&id));
-        let apart_ms = member.map_or(0..0, |member| member.apart_ms.clone());
+    /// Whether a want is what `git gc` does to an object, and this node could undo it.
+    fn is_collection(&self, path: &str, want: &Want) -> bool {
+        let Some((repository, Phase::DeletedObjects)) = Phase::of(path, &want.entry.kind) else {
+            return false;
+        };
         // A repository that is renamed or deleted loses its `config` before its objects.
-        let stays = |file: GitFile| {
-            let config = format!("{}/config", file.repository);
-            self.wants.get(&config).is_none_or(|want| want.entry.kind.is_live())
-                && self.index.get(&config).is_some_and(|row| row.kind().is_live())
-        };
-        if self.receive_only
-            || !self.departures.may_need(path, deletion, apart_ms, &self.index)
-            || !GitFile::of(path).is_some_and(stays)
-        {
-            return false;
-        }
-        let Some(row) =
-            self.index.get(path).filter(|row| row.stray.is_none() && row.kind().has_content())
-        else {
-            return false;
-        };
-        self.put(path, Row::new(turn.entry(&deletion.version, row.seen()), row.stamp), turn);
-        true
+        let config = format!("{repository}/config");
+        want.origin == Origin::Remote
+            && !self.receive_only
+            && self.index.get(path).is_some_and(|row| row.stray.is_none())
+            && self.wants.get(&config).is_none_or(|want| want.entry.kind.is_live())
+            && self.index.get(&config).is_some_and(|row| row.kind().is_live())
+    }
+
+    /// Publishes a file again, in place of the state that is wanted for it.
+    fn overrule(&mut self, path: &FolderPath, turn: &mut Turn) {
+        let Some((want, row)) = self.wants.get(path).zip(self.index.get(path)) else { return };
+        let entry = turn.entry(&want.entry.version.joined(&row.entry.version), row.seen());
+        self.drop_want(path, turn);
+        self.put(path, Row::new(entry, row.stamp), turn);
     }
 
     /// Lets the want of an entry that came almost alone go ahead of a large transfer. New large files do not.
@@ -287,17 +274,10 @@ impl Folder {
         if self.is_obsolete(path) || want.origin == Origin::Aside {
             return self.drop_want(path, turn);
         }
-        if let Some(row) = self
-            .index
-            .get(path)
-            .filter(|row| self.has_come_back(row, want, turn) || self.would_be_emptied(row, want))
-        {
-            let row = Row::new(
-                turn.entry(&want.entry.version.joined(&row.entry.version), row.seen()),
-                row.stamp,
-            );
-            self.drop_want(path, turn);
-            return self.put(path, row, turn);
+        if self.index.get(path).is_some_and(|row| {
+            self.has_come_back(&row, want, turn) || self.would_be_emptied(&row, want)
+        }) {
+            return self.overrule(path, turn);
         }
         let kind = want.entry.kind.clone();
         let remote = want.origin == Origin::Remote;
@@ -465,6 +445,7 @@ impl Folder {
             export,
             moved_from,
             urgent,
+            is_collection: self.is_collection(path, want),
         });
         self.wants.set_stage(path, Stage::Applying { change: change.clone(), look: false });
         turn.out.push(Effect::Apply(change));
@@ -556,6 +537,10 @@ impl Folder {
         self.replicas.touch(path);
         match why {
             Obstacle::MoveWaits(why) => self.fail(path, &why, false, turn),
+            Obstacle::Needed => {
+                self.overrule(path, turn);
+                self.look(path, turn);
+            }
             // The file could not be renamed directly, so its content is looked for as usual.
             _ if moved_from.is_some() => {
                 self.look(path, turn);

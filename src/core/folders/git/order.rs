@@ -1,12 +1,11 @@
 //! Keeps the order in which git writes a repository, so that no copy names an object that it lacks.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 
 use super::{GitFile, PACKED_REFS};
 use crate::folders::Holder;
-use crate::folders::entry::{Entry, Kind};
-use crate::folders::index::{FolderPath, Index, Row};
+use crate::folders::entry::Kind;
+use crate::folders::index::FolderPath;
 use crate::folders::scan::Found;
 use crate::folders::schedule::Schedule;
 use crate::mesh::Time;
@@ -14,9 +13,6 @@ use crate::mesh::Time;
 /// While this many changes wait, further entries are not awaited. A member sends none while twice
 /// as many are open.
 const WAITING_MAX: usize = 8_192;
-
-/// A device that has just started publishes its deletions within this time, milliseconds.
-const SETTLED_WITHIN_MS: u64 = 60_000;
 
 /// The changes of a repository, in their order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -122,7 +118,14 @@ impl Departures {
     pub fn release(&mut self, schedule: &mut Schedule, now: Time) -> Vec<Found> {
         let mut due = Vec::new();
         self.0.retain(|objects, rounds| {
-            if schedule.has_read_within(objects, rounds.since) {
+            // Members judge deleted objects by the packed references, which must not come later.
+            let packed = format!("{}{PACKED_REFS}", objects.trim_end_matches("objects"));
+            if rounds.next.contains_key(&*packed) && !rounds.current.contains_key(&*packed) {
+                rounds.current.append(&mut rounds.next);
+                rounds.next = std::mem::take(&mut rounds.current);
+            } else if schedule.has_read_within(objects, rounds.since)
+                && !schedule.is_put_off(&packed)
+            {
                 due.extend(std::mem::take(&mut rounds.current).into_values());
             }
             if rounds.current.is_empty() && !rounds.next.is_empty() {
@@ -135,34 +138,6 @@ impl Departures {
         // The disk may have changed again meanwhile.
         due.iter().for_each(|found| schedule.look(found.path.clone(), now));
         due
-    }
-
-    /// Whether a member's deletion of an object may break a commit that its author had not seen.
-    /// `apart_ms`: the time in which this node had no contact with that member.
-    pub fn may_need(
-        &self,
-        path: &str,
-        deletion: &Entry,
-        apart_ms: Range<u64>,
-        index: &Index,
-    ) -> bool {
-        let Some((repository, Phase::DeletedObjects)) = Phase::of(path, &deletion.kind) else {
-            return false;
-        };
-        let branches = format!("{repository}/refs/heads/");
-        let rounds = self.0.get(&*format!("{repository}/objects"));
-        let mut unpublished =
-            rounds.into_iter().flat_map(|one| one.current.values().chain(one.next.values()));
-        let deleted_ms = deletion.version.latest();
-        let is_after_meeting = deleted_ms > apart_ms.end.saturating_add(SETTLED_WITHIN_MS);
-        unpublished.any(|found| found.now.is_some() && found.path.starts_with(&branches))
-            || index.starting_with(&branches).any(|(_, Row { entry, .. })| {
-                let committed_ms = entry.version.latest();
-                entry.kind.has_content()
-                    && entry.by != deletion.by
-                    && (committed_ms > deleted_ms
-                        || !is_after_meeting && committed_ms > apart_ms.start)
-            })
     }
 
     /// Whether findings are about to be released. Unreadable objects are reported instead.

@@ -63,6 +63,16 @@ impl Applier<'_> {
         }
         let _lock = self.lock_for_git(change, &place)?;
         let here = self.check(change, &place, &name)?;
+        if let Some(object) = GitFile::of(&change.path).filter(|_| change.is_collection)
+            && here.is_some_and(|meta| meta.is_file())
+            && self.collections.has_missed_commit(
+                &self.root,
+                object.repository,
+                &change.row.entry.by,
+            )?
+        {
+            return Err(Failure::Needed);
+        }
         self.touched.insert(above.to_owned());
         match (here, kind) {
             (Some(meta), Kind::Directory) if meta.is_dir() => {

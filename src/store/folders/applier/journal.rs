@@ -156,6 +156,7 @@ impl Applier<'_> {
                 export: None,
                 moved_from: None,
                 urgent: false,
+                is_collection: false,
             };
             planned.push(Planned { number: old.number, change });
         }

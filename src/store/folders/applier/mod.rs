@@ -20,6 +20,7 @@ use self::in_use::Programs;
 use self::journal::Planned;
 pub(super) use self::journal::Unfinished;
 use self::rename::Route;
+use super::git::collection::Collections;
 use super::partial::Partial;
 use super::root::{Place, Root};
 use super::site::{Site, locked};
@@ -63,6 +64,8 @@ enum Failure {
     Refused(&'static str),
     #[error("{0} has it open")]
     InUse(String),
+    #[error("a commit may need it")]
+    Needed,
     #[error(transparent)]
     Disk(#[from] io::Error),
 }
@@ -78,6 +81,7 @@ impl From<&Failure> for Obstacle {
     fn from(failure: &Failure) -> Obstacle {
         match failure {
             Failure::Changed => Obstacle::Changed,
+            Failure::Needed => Obstacle::Needed,
             Failure::Disk(error) => Obstacle::Failed(super::write_error(error)),
             other => Obstacle::Failed(other.to_string().as_str().into()),
         }
@@ -95,6 +99,7 @@ pub(super) struct Applier<'a> {
     /// The time of the batch, which names its directory in the history.
     at_ms: u64,
     programs: Programs,
+    collections: Collections,
     /// The directory of the last change, and how many changes have used it.
     entered: Option<(Arc<Place>, usize)>,
     route: Option<Route>,
@@ -118,6 +123,7 @@ impl<'a> Applier<'a> {
             touched: BTreeSet::new(),
             at_ms,
             programs: Programs::default(),
+            collections: Collections::default(),
             entered: None,
             route: None,
         })

@@ -21,7 +21,7 @@ use crate::pieces::names::{check_path, portable_path, real};
 use crate::store::pieces::place::split;
 
 /// Only this much of the packed references is read. Branches come before remotes and tags.
-const PACKED_BYTES_MAX: usize = 16 << 20;
+pub(super) const PACKED_BYTES_MAX: usize = 16 << 20;
 /// Further references stay packed.
 const UNPACKED_MAX: usize = 4_096;
 /// The last line of a log is looked for in this many bytes.
