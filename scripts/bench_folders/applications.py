@@ -180,8 +180,8 @@ def newest_row(path: Path) -> float:
         return float(db.execute("select max(at) from notes").fetchone()[0])
 
 
-def database(pair: Pair, journal_mode: str) -> Rows:
-    """A database of 200 MB gets ten rows a second. Its writes are counted between the last two copies."""
+def database(pair: Pair, journal_mode: str, args: Namespace) -> Rows:
+    """A database of 200 MB gets small rows. Its writes are counted between the last two copies."""
     if not isinstance(pair, Kith):
         return {}
     begin(pair)
@@ -200,7 +200,7 @@ def database(pair: Pair, journal_mode: str) -> Rows:
             if date != (date := there.stat().st_mtime_ns):
                 newest = newest_row(there)
                 copies.append((now, [bytes_written(pid) for pid in pair.pids()]))
-            time.sleep(0.1)
+            time.sleep(args.row_ms / 1000)
     rows = {f"busy database, {journal_mode}: oldest copy, min": age / 60}
     for (begun, before), (ended, after) in itertools.pairwise(copies[-2:]):
         for side, old, new in zip(("sender", "receiver"), before, after, strict=True):
@@ -212,7 +212,7 @@ MEASURES: dict[str, Callable[[Pair, Namespace], Rows]] = {
     "beside": beside,
     "scanning": scanning,
     "closed": closed,
-    "wal": lambda pair, _: database(pair, "wal"),
-    "rollback": lambda pair, _: database(pair, "delete"),
+    "wal": lambda pair, args: database(pair, "wal", args),
+    "rollback": lambda pair, args: database(pair, "delete", args),
     "scrub": scrub,
 }

@@ -44,11 +44,15 @@ def add_arguments(parser: ArgumentParser) -> None:
         ("--home-mib", 48, "home: size of the incompressible file; lan uses --mib"),
         ("--text-mib", 32, "home: size of the database and of the log"),
         ("--tree-files", 4300, "home, lan: files of the source tree, taken from the crates in Cargo.lock"),
+        ("--row-ms", 5_000, "wal, rollback: milliseconds between two rows"),
         ("--idle-after", 60, "idle: seconds before the measurement"),
         ("--idle-for", 120, "idle: seconds of measurement"),
     ]:
         parser.add_argument(flag, type=positive, default=default, metavar="N", help=f"{about} ({default})")
     parser.add_argument("--syncthing-rounds", type=positive, metavar="N", help="fewer rounds for Syncthing (--rounds)")
+    parser.add_argument(
+        "--baseline", type=Path, action="append", default=[], metavar="PATH", help="home, lan: also measure this kith"
+    )
     parser.add_argument("--tree", type=Path, metavar="DIR", help="home, lan: use this directory as the source tree")
     parser.add_argument(
         "--scale",
@@ -72,6 +76,10 @@ def resolve(parser: ArgumentParser, args: Namespace, systems: Collection[str], w
     for directory in (args.tree, args.dir):
         if directory and not os.path.isdir(directory):
             parser.error(f"{directory} is not a directory")
+    for path in args.baseline:
+        if not (path.is_file() and os.access(path, os.X_OK)):
+            parser.error(f"{path} is not a program")
+        args.only.append(f"kith {path}")
     if os.getpid() != 1:
         sys.exit("bench: this needs its own namespaces; run scripts/bench.sh folders")
     if os.environ.get("BENCH_UNPRIVILEGED") and set(args.what) & set(WORKLOADS):

@@ -104,6 +104,7 @@ class Pair(ABC):
 
 class Kith(Pair):
     low_power: tuple[str, ...] = ()
+    program: str = procs.NODE
 
     def start(self) -> None:
         for side in SIDES:
@@ -118,7 +119,7 @@ class Kith(Pair):
         settings += ["network.low_power=true"] if side in self.low_power else []
         flags = [word for setting in settings for word in ("-s", setting)]
         flags += ["--connect", f"{ADDRESSES['a']}:{PORT}"] if side == "b" else []
-        self.spawn(side, procs.NODE, "--port", PORT, *flags)
+        self.spawn(side, self.program, "--port", PORT, *flags)
 
     def ask(self, side: str, route: str) -> Any:
         """The answer of the API; empty while the daemon does not answer."""
@@ -132,7 +133,7 @@ class Kith(Pair):
     def command(self, side: str, *words: object) -> str:
         env = {"PATH": os.environ["PATH"], "HOME": str(self.home), "KITH_STATE": str(self.state[side])}
         with subprocess.Popen(
-            self.line.on(side, procs.NODE, *words), env=env, text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE
+            self.line.on(side, self.program, *words), env=env, text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE
         ) as process:
             try:
                 output, errors = process.communicate(timeout=self.limit)
@@ -154,6 +155,15 @@ class Kith(Pair):
             if folder["state"] in ("alone", "up_to_date") and not folder.get("scanning"):
                 return int(folder["files"])
         return None
+
+
+def other_kith(path: Path) -> type[Kith]:
+    """Another build."""
+
+    class Other(Kith):
+        program = str(path.resolve())
+
+    return Other
 
 
 class KithLowPower(Kith):
