@@ -4,7 +4,7 @@
 //! mass change or checkout first settles there for a moment, and is published only if a second scan still finds it. A change
 //! stays held there while its directory is in doubt, or while a mass change waits for confirmation.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::wants::{Origin, Stage};
@@ -36,8 +36,9 @@ pub(super) struct Settling {
     awaited: BTreeSet<u64>,
     /// Changes that have settled, and are published when a scan confirms them.
     ripe: BTreeSet<FolderPath>,
-    /// The deleted files by their fingerprint, to recognise moves.
-    departed: BTreeMap<u64, Vec<FolderPath>>,
+    /// The deleted files by their fingerprint, to recognise moves. Identical files of a renamed
+    /// directory appear in the order in which they have gone.
+    departed: BTreeMap<u64, VecDeque<FolderPath>>,
     /// The files that a recorder has deleted since it began its last one.
     rotated: Vec<FolderPath>,
     /// Whether the log says that changes are held.
@@ -317,7 +318,7 @@ impl Folder {
                     .departed
                     .entry(row.entry.kind.fingerprint())
                     .or_default()
-                    .push(path.clone());
+                    .push_back(path.clone());
             }
             // Neither a recorder nor a file that is saved again and again must keep other changes from settling.
             let is_rotated = self.alerts.local.as_ref().is_some_and(|burst| burst.is_rotated(path));
@@ -351,7 +352,9 @@ impl Folder {
         if self.index.strays().contains(to) {
             return;
         }
-        while let Some(from) = self.settling.departed.get_mut(&fingerprint).and_then(Vec::pop) {
+        while let Some(from) =
+            self.settling.departed.get_mut(&fingerprint).and_then(VecDeque::pop_front)
+        {
             let is_gone =
                 |row: &Row| !row.kind().is_live() && row.entry.kind.fingerprint() == fingerprint;
             let Some(row) = self.index.get(&from).filter(is_gone) else { continue };

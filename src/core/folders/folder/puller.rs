@@ -10,7 +10,7 @@ use crate::folders::event::{Apply, Effect, Obstacle, WriteError};
 use crate::folders::git::order::Phase;
 use crate::folders::history::Fate;
 use crate::folders::holder::Holder;
-use crate::folders::index::{FolderPath, Row, Seen, Stamp, is_within};
+use crate::folders::index::{FolderPath, Row, Seen, Stamp, above, is_within};
 use crate::folders::member::Priority;
 use crate::folders::status::HoldReason;
 use crate::folders::version::Version;
@@ -469,8 +469,9 @@ impl Folder {
             self.end_restore_of(path, Ok(false), turn);
             self.drop_want(path, turn);
         } else {
-            if !row.kind().is_live() {
-                self.upkeep.emptied(path, turn.now);
+            let directory = if old.has_content() { above(path).next() } else { Some(&**path) };
+            if let Some(directory) = directory.filter(|_| !row.kind().is_live()) {
+                self.upkeep.emptied(directory, turn.now);
             }
             if moved_from.is_some() && self.wants.len() == 1 {
                 self.upkeep.prune_now(turn.now);

@@ -64,10 +64,9 @@ impl Upkeep {
         }
     }
 
-    /// A remote deletion of this path was applied. The path may be a directory that still has files.
-    pub fn emptied(&mut self, path: &FolderPath, now: Time) {
-        self.emptied.insert(path.clone());
-        for directory in above(path) {
+    /// A remote deletion was applied at or in this directory, which may still have files.
+    pub fn emptied(&mut self, path: &str, now: Time) {
+        for directory in above(path).chain([path]) {
             if !self.emptied.contains(directory) {
                 self.emptied.insert(directory.into());
             }

@@ -10,6 +10,7 @@ mod litter;
 mod pool;
 mod rename;
 mod stage;
+mod subtree;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -20,6 +21,7 @@ use self::in_use::Programs;
 use self::journal::Planned;
 pub(super) use self::journal::Unfinished;
 use self::rename::Route;
+use self::subtree::Subtrees;
 use super::git::collection::Collections;
 use super::partial::Partial;
 use super::root::{Place, Root};
@@ -167,8 +169,14 @@ impl<'a> Applier<'a> {
         }
         let synced = self.sync_staged(planned);
         let mut results: Vec<Result<Done, Obstacle>> = Vec::with_capacity(planned.len());
+        let mut subtrees = Subtrees::new(planned);
         let mut changes = planned.iter().zip(synced).peekable();
         while let Some((planned, synced)) = changes.next() {
+            if let Some(moved) = subtrees.rename(self, results.len()) {
+                changes.nth(moved.len() - 2);
+                results.extend(moved.into_iter().map(Ok));
+                continue;
+            }
             if let Some((next, _)) = changes.peek()
                 && let Some(both) = self.rename(&planned.change, &next.change)
             {

@@ -16,9 +16,19 @@ use crate::store::pieces::place::split;
 
 /// The directories of the last rename.
 pub(super) struct Route {
-    from: Arc<Place>,
-    to: Arc<Place>,
+    pub from: Arc<Place>,
+    pub to: Arc<Place>,
     renames: usize,
+}
+
+/// Whether two consecutive changes can be one rename.
+pub(super) fn is_move(deletion: &Apply, new: &Apply) -> bool {
+    new.moved_from.as_ref() == Some(&deletion.path)
+        && !deletion.row.kind().is_live()
+        && deletion.old == *new.row.kind()
+        && deletion.keep.is_none()
+        && new.keep.is_none()
+        && new.known.is_none()
 }
 
 impl Applier<'_> {
@@ -28,14 +38,8 @@ impl Applier<'_> {
         deletion: &Apply,
         new: &Apply,
     ) -> Option<[Result<Done, Obstacle>; 2]> {
-        let is_move = new.moved_from.as_ref() == Some(&deletion.path)
-            && !deletion.row.kind().is_live()
-            && deletion.old == *new.row.kind()
-            && deletion.keep.is_none()
-            && new.keep.is_none()
-            && new.known.is_none();
         let route = self.route.take();
-        match is_move.then(|| self.try_rename(deletion, new, route))? {
+        match is_move(deletion, new).then(|| self.try_rename(deletion, new, route))? {
             Ok(both) => Some(both.map(Ok)),
             Err(why @ Failure::InUse(_)) => {
                 Some([(); 2].map(|()| Err(Obstacle::MoveWaits(why.to_string()))))
@@ -144,7 +148,7 @@ impl Applier<'_> {
         Ok(false)
     }
 
-    fn open_route(&mut self, from: &str, to: &str) -> Result<Route, Failure> {
+    pub(super) fn open_route(&mut self, from: &str, to: &str) -> Result<Route, Failure> {
         let mut open = |path: &str, make: bool| {
             let place = self.enter(path, make)?.ok_or(Failure::Changed)?;
             // Elsewhere, names may clash by case, and a rename may need two steps.

@@ -71,3 +71,63 @@ fn files_are_copied_where_a_pool_of_disks_refuses_to_rename() {
     assert_eq!(bench.texts(""), ["four", "two"]);
     assert_eq!(bench.texts(".kith/trash"), ["deleted", "one", "three"]);
 }
+
+const TREE: [&str; 3] = ["a", "s/b", "s/c"];
+
+/// The changes of a rename of `d` to `e`. Each file says its name.
+fn prepare_tree() -> (Bench, Vec<Apply>) {
+    let bench = Bench::new();
+    TREE.iter().for_each(|name| bench.write(&format!("d/{name}"), name));
+    bench.index();
+    let changes = TREE.iter().flat_map(|name| {
+        let from = format!("d/{name}");
+        let new = bench.change(&format!("e/{name}"), file(name.as_bytes()));
+        [bench.change(&from, Kind::Deleted), Apply { moved_from: Some(from.into()), ..new }]
+    });
+    let changes = changes.collect();
+    (bench, changes)
+}
+
+#[test]
+fn a_directory_is_renamed_as_a_whole() {
+    let (bench, changes) = prepare_tree();
+    assert_eq!(applied(&bench, changes), 6);
+    assert!(!bench.path("d").exists());
+    assert_eq!(bench.texts("e"), TREE);
+    assert_eq!(bench.scan(), []);
+}
+
+#[test]
+fn a_renamed_directory_takes_along_nothing_but_the_moved_files() {
+    for (other, applied_changes) in [("d/private", 6), ("d/a", 4)] {
+        let (bench, changes) = prepare_tree();
+        bench.write(other, "mine");
+        assert_eq!(applied(&bench, changes), applied_changes);
+        assert_eq!(bench.texts("d"), ["mine"]);
+        assert!(!bench.path("d/s").exists(), "it has nothing else, so it goes as a whole");
+    }
+    let (bench, mut changes) = prepare_tree();
+    changes.insert(0, bench.change("d/s", Kind::Directory));
+    assert_eq!(applied(&bench, changes), 7);
+    assert!(bench.path("d/s").is_dir());
+}
+
+#[test]
+fn a_directory_survives_a_failure_of_any_step_and_a_restart() {
+    for failures in [1, i64::MAX] {
+        for succeeding in 0.. {
+            let (bench, changes) = prepare_tree();
+            bench.failures.store(failures, Ordering::Relaxed);
+            bench.countdown.store(succeeding, Ordering::Relaxed);
+            applied(&bench, changes);
+            let undisturbed = bench.countdown.load(Ordering::Relaxed) > 0;
+            let bench = bench.restart();
+            let mut copies = [bench.texts(""), bench.texts(".kith/trash")].concat();
+            copies.sort();
+            assert_eq!(copies, TREE, "{failures} failures after {succeeding} steps");
+            if undisturbed {
+                break;
+            }
+        }
+    }
+}
