@@ -64,6 +64,8 @@ struct Series {
     /// Whether a file was added since the last deletion.
     has_grown: bool,
     rounds: u8,
+    /// The date of the earliest deletion.
+    first_deleted_ns: Option<i64>,
     /// The deletions that count, until the series turns out to be rotated.
     counted: Vec<Placed>,
 }
@@ -388,14 +390,32 @@ impl Burst {
         if self.early.len() < EARLY_MAX {
             self.early.insert(placed, now);
         }
-        if let Some(series) = self.series.get_mut(&series_of(path)).filter(|_| is_new) {
-            series.added += 1;
-            series.has_grown = true;
-            // After a pause, all of a recorder's deletions come before its new files.
-            if let Some(replaced) = series.counted.pop() {
-                self.recover(replaced);
-                self.postpone_review(now + QUIET);
-            }
+        if is_new {
+            self.grow_series(path, now);
+        }
+    }
+
+    /// Notes the dates of a file and of its deletion, before that is counted. Deletions may be
+    /// published long after the files that took their place, but then these are among them.
+    pub fn recall_arrival(&mut self, path: &str, old: &Kind, dates: (i64, i64), now: Time) {
+        let (written_ns, deleted_ns) = dates;
+        let series = self.series.entry(series_of(path)).or_default();
+        let first_ns = series.first_deleted_ns.map_or(deleted_ns, |ns| ns.min(deleted_ns));
+        series.first_deleted_ns = Some(first_ns);
+        let has_arrived = self.early.contains_key(&(old.fingerprint(), fnv1a(path.bytes())));
+        if first_ns < written_ns && written_ns < deleted_ns && !has_arrived {
+            self.grow_series(path, now);
+        }
+    }
+
+    fn grow_series(&mut self, path: &str, now: Time) {
+        let Some(series) = self.series.get_mut(&series_of(path)) else { return };
+        series.added += 1;
+        series.has_grown = true;
+        // After a pause, all of a recorder's deletions come before its new files.
+        if let Some(replaced) = series.counted.pop() {
+            self.recover(replaced);
+            self.postpone_review(now + QUIET);
         }
     }
 

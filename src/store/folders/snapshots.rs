@@ -182,7 +182,8 @@ impl Snapshots<'_> {
     pub fn keep(self, file: &File, content: Content) -> io::Result<()> {
         let dir = self.0.open_own(SNAPSHOTS, true)?;
         let name = name_of(&content.hash);
-        if !create_whole(self.0, &dir, &name, |copy| file.copy_to(copy))? {
+        let is_there = unless_gone(dir.stat(&name))?.is_some();
+        if is_there || !create_whole(self.0, &dir, &name, |copy| file.copy_to(copy))? {
             // It counts as new again, until its row is saved.
             dir.set_modified(&name, file.meta()?.changed_ns())?;
         }

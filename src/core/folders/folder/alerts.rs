@@ -114,6 +114,9 @@ impl Alerts {
             let exists = |path: &str| {
                 shares(folder.index, path) || self.repositories.was_head(path, dates.1, folder)
             };
+            if !new.has_content() {
+                burst.recall_arrival(path, old, dates, turn.now);
+            }
             if burst.count(path, (old, new), turn.now, exists) {
                 burst.recall_git_move(path, exists, has_moved(folder.index, folder.wants, dates));
                 burst.authored_ms = turn.unix_ms;
@@ -166,8 +169,11 @@ impl Alerts {
                     || folder.wants.get(path).is_some()
                     || self.repositories.was_head(path, entry.modified_ns, folder)
             };
+            let dates = (row.entry.modified_ns, entry.modified_ns);
+            if !entry.kind.has_content() {
+                burst.recall_arrival(path, old, dates, turn.now);
+            }
             if burst.count(path, (old, &entry.kind), turn.now, exists) {
-                let dates = (row.entry.modified_ns, entry.modified_ns);
                 burst.recall_git_move(path, exists, has_moved(folder.index, folder.wants, dates));
                 burst.authored_ms = burst.authored_ms.max(authored_ms);
             }

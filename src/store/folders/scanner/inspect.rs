@@ -205,7 +205,7 @@ impl Inspector<'_> {
         }
         let is_indexed = row.as_ref().is_some_and(|row| row.entry.kind.content().is_some());
         if located.as_ref().map_or(is_indexed, |(_, meta)| meta.is_file())
-            && self.is_companion(path)?
+            && self.is_companion(path, located.as_ref().map(|(place, _)| &**place))?
         {
             if let Some((place, _)) = &located
                 && is_orphan(&place.dir, path)?
@@ -265,9 +265,13 @@ impl Inspector<'_> {
         Ok(Step::Done(outcome))
     }
 
-    fn is_companion(&self, path: &str) -> io::Result<bool> {
+    /// `found_in`: the directory in which the file was found. It may have been renamed since.
+    fn is_companion(&self, path: &str, found_in: Option<&Place>) -> io::Result<bool> {
         if database_of(path).is_none() {
             return Ok(false);
+        }
+        if let Some(place) = found_in {
+            return is_companion(&place.dir, path);
         }
         let place = unless_gone(self.root.place(split(path).0))?;
         place.map_or(Ok(false), |place| is_companion(&place.dir, path))

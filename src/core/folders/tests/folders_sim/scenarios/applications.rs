@@ -352,6 +352,21 @@ fn a_recorder_does_not_hold_up_the_deletions_that_a_restart_has_interrupted() {
 }
 
 #[test]
+fn a_recorder_whose_deletions_restarts_have_piled_up_raises_no_alert() {
+    play(members(2), |world| {
+        for number in 10..60 {
+            world.write(0, &format!("camera/{number}.ts"));
+            world.delete(0, &format!("camera/{}.ts", number - 3));
+            world.run_for(SECOND * 9 / 10);
+            world.machines[0].store.sync();
+            world.restart(0);
+        }
+        world.wait();
+        assert_eq!(alerts(world), [0, 0]);
+    });
+}
+
+#[test]
 fn a_recorder_s_deletions_do_not_wait_for_a_long_mass_change() {
     play(members(2), |world| {
         write_documents(world, 0);
