@@ -1,5 +1,6 @@
 //! SQLite databases that are busy, crashed, encrypted, large or renamed.
 
+use std::fs;
 use std::io::Write;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -7,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use super::applications::{INSERT, Program, rows};
-use super::machine::{converge, mentions, names, running, sharing, sync};
+use super::machine::{converge, mentions, names, running, sharing, sync, texts};
 use crate::common::wait_until;
 
 const FILL: &str = "create table f as select randomblob(12000000)";
@@ -118,6 +119,44 @@ fn a_rename_waits_for_the_program_and_takes_its_commits_along_even_if_its_author
         assert_eq!(names(&converge(&[&nas, &desk])), [new]);
         assert_eq!(rows(&desk, new), 1);
     }
+}
+
+#[test]
+#[ignore = "system: needs python3"]
+fn commits_end_up_under_the_last_name_if_a_waiting_rename_is_undone_or_continued() {
+    for last in ["old", "third"] {
+        let [desk, nas] = sharing(["desk", "nas"]);
+        desk.sh("mkdir notes/old");
+        drop(Program::create(&desk, "old/a.db", "wal"));
+        sync(&[&desk, &nas]);
+        let mut program = Program::open(&nas, "old/a.db");
+        program.run("select * from t");
+        sync(&[&nas, &desk]);
+        desk.sh("mv notes/old notes/second");
+        nas.until("the rename waits", |status| mentions(&status["waiting"], "second/a.db"));
+        desk.sh(&format!("mv notes/second notes/{last}"));
+        nas.until("it has ended", |status| !mentions(&status["waiting"], "second/a.db"));
+        program.run(INSERT);
+        drop(program);
+        let path = format!("{last}/a.db");
+        assert_eq!(names(&converge(&[&nas, &desk])), [&path]);
+        assert_eq!(rows(&desk, &path), 1);
+    }
+}
+
+#[test]
+fn an_open_file_follows_a_rename_and_its_undoing() {
+    let [desk, nas] = sharing(["desk", "nas"]);
+    desk.write("old/log", "one\n");
+    sync(&[&desk, &nas]);
+    let mut log = fs::File::options().append(true).open(nas.path("old/log")).unwrap();
+    for (from, to) in [("old", "new"), ("new", "old")] {
+        desk.sh(&format!("mv notes/{from} notes/{to}"));
+        wait_until("it is renamed", || names(&nas.files()) == [format!("{to}/log")]);
+    }
+    writeln!(log, "two").unwrap();
+    drop(log);
+    assert_eq!(texts(&converge(&[&nas, &desk])), ["one\ntwo\n"]);
 }
 
 #[test]

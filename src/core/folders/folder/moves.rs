@@ -131,7 +131,36 @@ impl Folder {
             moves.latest = Some(now + WAIT_MAX);
             return Some(from);
         }
-        None
+        self.redirect_pinned_move(path, entry)
+    }
+
+    /// Gives a pinned move this new path, if its file was renamed once more. Returns the old path.
+    fn redirect_pinned_move(&mut self, path: &FolderPath, entry: &Entry) -> Option<FolderPath> {
+        let (from, to) = self.moves.pinned.iter().find(|(_, to)| {
+            let is_same = |want: &Want| key(&want.entry) == key(entry) && !want.is_applying();
+            self.wants.get(to).is_some_and(is_same) && self.wants.is_overtaken(to, false)
+        })?;
+        let (from, to) = (from.clone(), to.clone());
+        self.wants.get_mut(&to)?.pinned = false;
+        self.moves.pinned.insert(from.clone(), path.clone());
+        Some(from)
+    }
+
+    /// Gives up the pinned moves that their author has undone, or whose file it has deleted.
+    pub(super) fn end_outdated_moves(&mut self, turn: &Turn) {
+        for (from, to) in self.moves.pinned.clone() {
+            let is_outdated =
+                self.wants.is_overtaken(&from, true) || self.wants.is_overtaken(&to, false);
+            if is_outdated && !self.wants.is_applying(&from) && !self.wants.is_applying(&to) {
+                self.give_up_move(&from, &to, turn);
+            }
+        }
+    }
+
+    /// Ends a pinned move, and reads what its program has written meanwhile.
+    fn give_up_move(&mut self, from: &FolderPath, to: &FolderPath, turn: &Turn) {
+        self.pin_move(from, to, false);
+        [from, to].into_iter().for_each(|path| self.demand(path, turn));
     }
 
     /// Keeps both halves of a move together until a program has closed the file, or ends that.
@@ -166,8 +195,7 @@ impl Folder {
                 _ => {}
             }
             if !self.wants.is_applying(&to) {
-                self.pin_move(&from, &to, false);
-                [from, to].iter().for_each(|path| self.demand(path, turn));
+                self.give_up_move(&from, &to, turn);
             }
         }
     }

@@ -39,6 +39,8 @@ pub(super) struct Settling {
     /// The deleted files by their fingerprint, to recognise moves. Identical files of a renamed
     /// directory appear in the order in which they have gone.
     departed: BTreeMap<u64, VecDeque<FolderPath>>,
+    /// The fingerprints of the ripe files that are back at a deleted path, as when a rename is undone.
+    returning: BTreeSet<u64>,
     /// The files that a recorder has deleted since it began its last one.
     rotated: Vec<FolderPath>,
     /// Whether the log says that changes are held.
@@ -225,8 +227,17 @@ impl Folder {
         turn: &mut Turn,
     ) {
         if ripe && row.stray.is_some() && !self.is_held(path) {
+            let was = row.entry.kind.fingerprint();
+            if !row.kind().is_live() && self.settling.returning.contains(&was) {
+                // It is published together with the other half of its move.
+                self.settling.departed.entry(was).or_default().push_back(path.clone());
+                return self.settling.begin(turn);
+            }
             let entry = turn.successor(Some(&row), row.seen());
             self.put(path, Row::new(entry, stamp), turn);
+            if self.settling.returning.contains(&row.kind().fingerprint()) {
+                self.publish_move(row.kind().fingerprint(), path, turn);
+            }
         } else if row.stamp != stamp {
             self.put(path, Row { stamp, ..row }, turn);
         }
@@ -441,6 +452,9 @@ impl Folder {
         self.settling.ripe = free.cloned().collect();
         for path in &self.settling.ripe {
             self.schedule.look(path.clone(), turn.now);
+            let is_back = |row: &Row| !row.entry.kind.is_live() && row.kind().has_content();
+            let back = self.index.get(path).filter(is_back);
+            self.settling.returning.extend(back.map(|row| row.kind().fingerprint()));
         }
         let mut holds = self.holds();
         holds.retain(|hold| hold.reason != HoldReason::Damaged);

@@ -7,6 +7,7 @@ use super::{Folder, Turn, view};
 
 use crate::folders::entry::{Entry, Kind, Verdict};
 use crate::folders::event::{Apply, Effect, Obstacle, WriteError};
+use crate::folders::filter::is_git_lock;
 use crate::folders::git::order::Phase;
 use crate::folders::history::Fate;
 use crate::folders::holder::Holder;
@@ -32,7 +33,8 @@ impl Folder {
         // A replica offers nothing that is ignored, so it cannot show that a path is gone.
         let may_rename = peer.member().is_some_and(|id| self.view().may_write(&id));
         if self.view().is_ignored(path, entry.kind == Kind::Directory) {
-            self.declines |= entry.kind.has_content();
+            // Older versions send git's temporary files, of which nobody needs a copy.
+            self.declines |= entry.kind.has_content() && !is_git_lock(path);
             if may_rename {
                 self.exclusions.note_ignored(path, &entry, &view!(self));
             }
@@ -223,6 +225,7 @@ impl Folder {
 
     /// Begins changes and requests their content, as far as limits allow.
     pub(super) fn pull(&mut self, turn: &mut Turn) {
+        self.end_outdated_moves(turn);
         for (path, entries) in self.wants.take_deferred() {
             for (peer, entry) in entries {
                 if peer.member().is_some_and(|id| self.members.contains_key(&id)) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::twins::Twins;
 use crate::backoff;
-use crate::folders::entry::Entry;
+use crate::folders::entry::{Entry, Verdict};
 use crate::folders::event::Apply;
 use crate::folders::filter::is_rules_file;
 use crate::folders::git::order::Arrivals;
@@ -533,6 +533,17 @@ impl Wants {
         let entries = self.deferred.entry(path).or_default();
         entries.retain(|(known, _)| *known != peer);
         entries.push((peer, entry));
+    }
+
+    /// Whether a deferred entry would replace the want of a path, and make the file exist or not.
+    pub fn is_overtaken(&self, path: &str, exists: bool) -> bool {
+        let Some((want, deferred)) = self.get(path).zip(self.deferred.get(path)) else {
+            return false;
+        };
+        deferred.iter().any(|(_, entry)| {
+            entry.kind.is_live() == exists
+                && matches!(want.entry.judge(entry), Verdict::Take { .. })
+        })
     }
 
     /// Removes the deferred entries that can be handled now.
