@@ -75,6 +75,9 @@ fn commits_on_two_devices_stay_reachable_and_the_advice_merges_them() {
             );
             assert!(mentions(&machine.status(), "two devices have changed main"));
         }
+        let refused =
+            desk.try_folder(&["resolve", "notes/code/.git/refs/heads/main", "--keep", "current"]);
+        assert!(refused.code == Some(1) && refused.stderr.contains("git stash"), "{refused:?}");
         git(
             &desk,
             "b=$(git branch --list '*.conflict-*'); echo key >private
@@ -118,17 +121,26 @@ fn a_lock_of_git_is_respected_and_one_that_kith_has_left_is_removed() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn gc_deletes_no_object_that_a_commit_on_another_device_needs() {
-    let [desk, mut lap] =
-        repository("; save root; git switch -qc old; save old; git switch -q main");
-    lap.stop();
-    git(&desk, "git branch -D old; git reflog expire --expire=now --all; git gc -q --prune=now");
-    git(&lap, "git merge old");
-    lap.start();
-    sync(&[&desk, &lap]);
-    sync(&[&desk, &lap]);
-    for machine in [&desk, &lap] {
-        assert_eq!(git(machine, "git fsck >&2; git show main:old"), "old\n");
+fn gc_deletes_no_object_that_work_on_another_device_needs() {
+    for (work, name) in [
+        ("git merge old", "main"),
+        ("git tag kept old", "kept"),
+        ("git switch -q old; echo edit >root; git stash; git switch -q main", "stash"),
+    ] {
+        let [desk, mut lap] =
+            repository("; save root; git switch -qc old; save old; git switch -q main");
+        lap.stop();
+        git(
+            &desk,
+            "git branch -D old; git reflog expire --expire=now --all; git gc -q --prune=now",
+        );
+        git(&lap, work);
+        lap.start();
+        sync(&[&desk, &lap]);
+        sync(&[&desk, &lap]);
+        for machine in [&desk, &lap] {
+            assert_eq!(git(machine, &format!("git fsck >&2; git show {name}:old")), "old\n");
+        }
     }
 }
 
@@ -195,4 +207,35 @@ fn an_exception_applies_in_a_new_directory_but_uncovers_nothing_in_an_old_one() 
     assert!(lap.path("code/new/a.log").exists());
     git(&desk, "cp new/.gitignore old");
     desk.until("it is kept private", |status| mentions(&status["withheld"], "old/a.log"));
+}
+
+#[test]
+#[ignore = "system: needs git"]
+fn the_user_is_told_if_two_devices_switch_to_different_branches() {
+    let [desk, mut lap] = repository("");
+    lap.stop();
+    git(&desk, "git switch -qc one");
+    git(&lap, "git switch -qc two");
+    lap.start();
+    desk.until("it says so", |status| mentions(&status["notices"], "have changed HEAD"));
+}
+
+#[test]
+#[ignore = "system: needs git"]
+fn the_user_is_told_if_a_commit_meets_a_rename_and_the_advice_saves_it() {
+    let [desk, mut lap] = repository("; echo text >.git/description");
+    lap.stop();
+    desk.sh("mv notes/code notes/moved");
+    git(&lap, "save second");
+    lap.start();
+    sync(&[&desk, &lap]);
+    sync(&[&desk, &lap]);
+    for machine in [&desk, &lap] {
+        assert!(mentions(&machine.status()["notices"], "code/.git got a commit on main"));
+    }
+    let advice = "cd ../moved; cp -rn ../code/.git/objects .git
+        git branch saved $(cat ../code/.git/refs/heads/main); rm -r ../code; git show saved:second";
+    assert_eq!(git(&desk, advice), "second\n");
+    sync(&[&desk, &lap]);
+    assert!(!mentions(&lap.status()["notices"], "got a commit"));
 }

@@ -7,6 +7,7 @@ use actix_web::web;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use super::git::diverged;
 use super::leftovers::FoundFile;
 use super::merge::{difference, has_content, merge, merge_additions, rebuild};
 use crate::actors::messages::{
@@ -18,8 +19,10 @@ use crate::api::common::failure::{Code, Failure};
 use crate::api::common::local_path::{absolute, portable};
 use crate::api::operation::operations;
 use crate::folders::entry::Content;
+use crate::folders::git::GitFile;
 use crate::folders::restore::{RestoreOptions, Select, Versions};
 use crate::store::folders::{Conflict, ConflictError, MergeArea, NotText, Resolution};
+use crate::store::paths::shared;
 
 operations! {
     /// Compares a conflict copy with the file that it belongs to
@@ -180,7 +183,15 @@ fn refusal(what: &str, why: &impl ToString, remedy: &str) -> Failure {
 async fn read(context: &ApiContext, path: &str, what: &str) -> Result<Conflict, Failure> {
     let message = ConflictWanted { path: absolute(path)? };
     let found = ask_patiently(context, "folders", &context.services.conflict, message).await?;
-    found.map_err(|why| Failure::refused(what, why))
+    let conflict = found.map_err(|why| Failure::refused(what, why))?;
+    // Keeping one side of a branch would drop the commits of the other.
+    let copy =
+        conflict.copy.path.strip_prefix(&conflict.root).ok().and_then(|path| shared(path).ok());
+    let branch = copy.filter(|copy| GitFile::of(copy).and_then(GitFile::branch).is_some());
+    match branch.and_then(|branch| diverged(&branch)) {
+        Some(notice) => Err(refusal(what, &notice.text, &notice.remedy())),
+        None => Ok(conflict),
+    }
 }
 
 /// The merged text, or why there is none.

@@ -16,6 +16,8 @@ pub(super) fn diverged(copy: &str) -> Option<FolderNotice> {
         "run git stash store with that name, and delete it with git update-ref -d"
     } else if name.starts_with("refs/") {
         "look at it with git show, and delete it with git update-ref -d"
+    } else if name.starts_with("HEAD") {
+        "run git stash, switch to the branch that you want, and delete that file"
     } else {
         "run git reset, or the next commit may undo another one; then delete that file"
     };
@@ -24,11 +26,30 @@ pub(super) fn diverged(copy: &str) -> Option<FolderNotice> {
         winner_of(name)?,
         file.repository
     );
-    Some(FolderNotice {
+    Some(notice(text, advice.into()))
+}
+
+/// The notice about a branch whose repository is not at its path any more.
+pub(super) fn stranded(path: &str) -> Option<FolderNotice> {
+    let file = GitFile::of(path)?;
+    let text = format!(
+        "{} got a commit on {} while another device renamed or deleted it",
+        file.repository,
+        file.branch()?
+    );
+    let advice = format!(
+        "copy its objects directory into the renamed repository, run git branch saved there with \
+         the id in {path}, and delete the old directory"
+    );
+    Some(notice(text, advice))
+}
+
+fn notice(text: String, advice: String) -> FolderNotice {
+    FolderNotice {
         kind: NoticeKind::Diverged,
         problem: false,
         text,
-        advice: Some(advice.into()),
+        advice: Some(advice),
         fixes: Vec::new(),
-    })
+    }
 }

@@ -2,7 +2,7 @@
 
 use actix_web::web;
 
-use super::git::diverged;
+use super::git::{diverged, stranded};
 use super::hosting::hosted;
 use super::notices::{notices, unanswered};
 use super::offers::offers;
@@ -115,6 +115,7 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
     };
     folder.notices = notices(&folder, &problems);
     folder.notices.extend(row.diverged.iter().filter_map(|copy| diverged(copy)));
+    folder.notices.extend(row.stranded.iter().filter_map(|branch| stranded(branch)));
     if folder.members.is_empty() {
         folder.notices.extend(unanswered(&folder));
     }

@@ -39,7 +39,9 @@ pub fn add(client: &Client, dir: &Path, mode: FolderMode) -> Result<(), CliError
     }
     let name = whole(client, &ask.path).map_or_else(|_| ask.path.clone(), |folder| folder.name);
     let next = format!("{KITH} folder share {} --with WHO", folder_argument(&name, &ask.path));
-    print(&format!("added {}; share it with: {next}\n", sentence(&name)))
+    let note = "each other device needs --gitignore too, or it sends its own ignored files\n";
+    let note = if ask.gitignore { note } else { "" };
+    print(&format!("added {}; share it with: {next}\n{note}", sentence(&name)))
 }
 
 pub fn join(client: &Client, ticket: &str, dir: &Path, mode: FolderMode) -> Result<(), CliError> {

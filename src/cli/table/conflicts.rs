@@ -69,9 +69,13 @@ pub fn conflict(sides: &ConflictSides, zone: &TimeZone) -> String {
     lines.push(String::new());
     let keep = if current.is_some() { "keep the current file" } else { "discard the copy" };
     let choices = [(keep, "--keep current"), ("keep the copy", "--keep copy")];
-    let merge = ("merge both, unless they changed the same or adjacent lines", "--merge");
+    let merges = [
+        ("merge both, unless they changed the same or adjacent lines", "--merge"),
+        ("also keep lines that both added at the same place", "--keep both"),
+    ];
     let resolve = format!("{KITH} folder resolve {}", in_shell(&copy.path));
-    for (effect, flags) in choices.into_iter().chain(diff.as_ref().map(|_| merge)) {
+    for (effect, flags) in choices.into_iter().chain(merges.into_iter().filter(|_| diff.is_some()))
+    {
         lines.push(format!(
             "to {effect}: {}",
             command(&format!("{resolve} {flags} --if-unchanged {state}"))
@@ -118,7 +122,7 @@ mod tests {
         let text = conflict(&sides, &TimeZone::UTC);
         assert!(text.contains("by bob, 140 B\n+++ copy:"), "{text}");
         assert!(text.contains("\n-milk\n+tea\\u{1b}\n"), "{text}");
-        assert_eq!(text.matches("--if-unchanged 0123456789abcdef\n").count(), 3, "{text}");
+        assert_eq!(text.matches("--if-unchanged 0123456789abcdef\n").count(), 4, "{text}");
         assert!(text.ends_with(" --keep current\n"), "an edit must not be refused: {text}");
     }
 }

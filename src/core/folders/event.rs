@@ -712,8 +712,8 @@ pub struct Apply {
     /// Whether this is a single edit, which may go ahead of the changes that wait for the disk.
     #[serde(skip)]
     pub urgent: bool,
-    /// Whether a member's `git gc` has deleted this object. It stays if a branch has a commit that
-    /// the member did not have then.
+    /// Whether a member's `git gc` has deleted this object. It stays if a reference has a commit
+    /// that the member did not have then.
     #[serde(skip)]
     pub is_collection: bool,
 }

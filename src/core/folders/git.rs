@@ -96,7 +96,8 @@ pub fn is_index(path: &str) -> bool {
 /// Whether a path is the conflict copy of a reference or an index.
 pub fn is_diverged(path: &str) -> bool {
     GitFile::of(path).is_some_and(|file| {
-        is_conflict(path) && (is_users(file.name.as_bytes()) || file.name.starts_with("index."))
+        let is_state = ["index.", "HEAD."].iter().any(|start| file.name.starts_with(start));
+        is_conflict(path) && (is_users(file.name.as_bytes()) || is_state)
     })
 }
 

@@ -54,6 +54,8 @@ pub struct FolderRow {
     pub busy: Vec<String>,
     /// The conflict copies of git's references and indexes.
     pub diverged: Vec<String>,
+    /// The branches that got a commit while another device renamed or deleted their repository.
+    pub stranded: Vec<String>,
     /// Local changes that are not published: all of them in a receive-only folder, otherwise the held ones.
     pub local: LocalChanges,
     /// Why local changes are held. Each hold ends with `folder confirm` or `folder revert`.
@@ -110,6 +112,7 @@ impl FolderRow {
             stalled: false,
             busy: Vec::new(),
             diverged: Vec::new(),
+            stranded: Vec::new(),
             local: LocalChanges::default(),
             holds: Vec::new(),
             alerts: Vec::new(),

@@ -53,7 +53,7 @@ pub(super) struct Alerts {
     /// Oldest first.
     changes: Vec<MassChange>,
     agreed: state::Alerts,
-    repositories: Repositories,
+    pub repositories: Repositories,
     /// The members that were last heard in the middle of their entries, and when.
     midway: BTreeMap<NodeId, Time>,
 }

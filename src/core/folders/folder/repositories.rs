@@ -3,8 +3,9 @@
 //! Git writes `description` once, so its date identifies the repository.
 
 use super::FolderView;
-use crate::folders::index::Seen;
+use crate::folders::index::{Row, Seen};
 use crate::folders::state::Repository;
+use crate::folders::status::PATHS_SHOWN;
 
 /// Maximum number of remembered repositories.
 const KNOWN_MAX: usize = 256;
@@ -39,6 +40,24 @@ impl Repositories {
         git.and_then(|git| description(git, folder)).is_some_and(|gone| {
             !gone.kind.is_live() && gone.modified_ns.abs_diff(at_ns) / 1_000_000 <= RENAME_TAKES_MS
         })
+    }
+
+    /// The first branches that are left of repositories that another device has taken away.
+    pub fn stranded(&self, folder: &FolderView) -> Vec<String> {
+        let mut branches = Vec::new();
+        for Repository { git, .. } in &self.0 {
+            let description = folder.index.get(&format!("{git}/description"));
+            let Some(gone) = description.filter(Row::is_tombstone) else { continue };
+            let heads = format!("{git}/refs/heads/");
+            let left = folder.index.starting_with(&heads).filter(|(path, row)| {
+                row.kind().has_content()
+                    && row.entry.by != gone.entry.by
+                    && folder.wants.get(path).is_none()
+            });
+            branches
+                .extend(left.map(|(path, _)| path.to_string()).take(PATHS_SHOWN - branches.len()));
+        }
+        branches
     }
 
     /// Whether a repository is gone from its path, or `is_going`, and has just come to another.

@@ -62,6 +62,7 @@ impl Folder {
             uncopyable: self.schedule.setbacks.uncopyable(),
             stalled: false,
             diverged: self.index.diverged().take(PATHS_SHOWN).map(ToString::to_string).collect(),
+            stranded: self.alerts.repositories.stranded(&self.view()),
             troubles: troubles.map(|(path, why)| (path.to_string(), why.to_owned())).collect(),
             busy: self
                 .schedule

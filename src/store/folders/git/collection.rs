@@ -11,19 +11,19 @@ use super::super::root::Root;
 use super::super::sources::open_live;
 use super::super::stamp::stamp;
 use super::branches::PACKED_BYTES_MAX;
-use crate::folders::git::{PACKED_REFS, commit_of, packed_branches};
+use crate::folders::git::{PACKED_REFS, commit_of, is_users, packed_branches};
 use crate::os::unless_gone;
 use crate::pieces::names::{check_path, portable};
 
-/// More than the file of a branch needs for its commit.
-const BRANCH_BYTES: usize = 128;
+/// More than the file of a reference needs for its commit.
+const REFERENCE_BYTES: usize = 128;
 
 /// The verdicts of one batch of changes, by repository and device.
 #[derive(Default)]
 pub struct Collections(BTreeMap<(String, String), bool>);
 
 impl Collections {
-    /// Whether a branch has a commit that the device `by` did not have when it ran `git gc`.
+    /// Whether a reference has a commit that the device `by` did not have when it ran `git gc`.
     pub fn has_missed_commit(
         &mut self,
         root: &Root,
@@ -40,18 +40,17 @@ impl Collections {
 
 fn has_missed_commit(root: &Root, repository: &str, by: &str) -> io::Result<bool> {
     let mut seen = BTreeSet::new();
-    let mut commits = Vec::new();
+    let mut commits = Vec::from_iter(others_commit(root, &format!("{repository}/HEAD"), by)?);
     if let Some(packed) = read(root, &format!("{repository}/{PACKED_REFS}"), PACKED_BYTES_MAX)? {
         let references = packed_branches(&packed.text);
         if packed.is_by(by) {
             seen.extend(references.map(|(_, commit)| commit.to_vec()));
         } else if packed.author.is_none() {
-            // This device has packed its branches, and they are not written back yet.
-            let branches = references.filter(|(name, _)| name.starts_with(b"refs/heads/"));
-            commits.extend(branches.map(|(_, commit)| commit.to_vec()));
+            // This device has packed its references, and they are not written back yet.
+            commits.extend(references.map(|(_, commit)| commit.to_vec()));
         }
     }
-    let mut directories = vec![format!("{repository}/refs/heads")];
+    let mut directories = vec![format!("{repository}/refs")];
     while let Some(directory) = directories.pop() {
         let Some(place) = unless_gone(root.place(&directory))? else { continue };
         for name in place.dir.list()? {
@@ -59,15 +58,22 @@ fn has_missed_commit(root: &Root, repository: &str, by: &str) -> io::Result<bool
             let Some(path) = path.filter(|path| check_path(path).is_ok()) else { continue };
             match unless_gone(place.dir.stat(&name))? {
                 Some(meta) if meta.is_dir() => directories.push(path),
-                Some(meta) if meta.is_file() => {
-                    let branch = read(root, &path, BRANCH_BYTES)?.filter(|one| !one.is_by(by));
-                    commits.extend(branch.and_then(|one| commit_of(&one.text).map(<[u8]>::to_vec)));
+                Some(meta)
+                    if meta.is_file() && is_users(&path.as_bytes()[repository.len() + 1..]) =>
+                {
+                    commits.extend(others_commit(root, &path, by)?);
                 }
                 _ => {}
             }
         }
     }
     Ok(commits.iter().any(|commit| !seen.contains(commit)))
+}
+
+/// The commit that a reference names, unless this device has set it.
+fn others_commit(root: &Root, path: &str, device: &str) -> io::Result<Option<Vec<u8>>> {
+    let reference = read(root, path, REFERENCE_BYTES)?.filter(|one| !one.is_by(device));
+    Ok(reference.and_then(|one| commit_of(&one.text).map(<[u8]>::to_vec)))
 }
 
 /// One of git's files.
