@@ -100,6 +100,9 @@ pub(super) struct Prelude {
     before_ms: u64,
     /// As [`Burst::authored_ms`].
     pub authored_ms: u64,
+    /// Number of the rewritten files that no tool manages, and [`Burst::dates_ns`].
+    personal: u64,
+    dates_ns: (i64, i64),
 }
 
 /// Deletions and rewrites by one node that follow each other closely.
@@ -111,6 +114,10 @@ pub(super) struct Burst {
     begun_ms: u64,
     /// When the last file was lost, by the clock of the node that made the change, Unix milliseconds.
     pub authored_ms: u64,
+    /// The earliest and the latest date of the files that a member has rewritten.
+    dates_ns: Option<(i64, i64)>,
+    /// The one before this burst, until its files are counted here.
+    prelude: Option<Prelude>,
     /// The most files that the folder has had during the burst.
     files: u64,
     /// Hashes of the changes so far. A file that is saved again and again counts once.
@@ -160,6 +167,8 @@ impl Burst {
             begun_ms: change.before_ms,
             change,
             authored_ms: 0,
+            dates_ns: None,
+            prelude: None,
             files,
             counted: BTreeSet::new(),
             lost: BTreeMap::new(),
@@ -186,12 +195,39 @@ impl Burst {
     /// Lets the undo of this burst cover a prelude, too.
     pub fn after(mut self, prelude: Option<Prelude>) -> Burst {
         self.change.before_ms = prelude.map_or(self.begun_ms, |prelude| prelude.before_ms);
+        self.prelude = prelude;
         self
+    }
+
+    /// Notes the new date of a file that a member has rewritten. If the files of the prelude have
+    /// such dates, both are one change, which only its publication has split.
+    pub fn note_date(&mut self, date_ns: i64) {
+        let mut dates = self.dates_ns.unwrap_or((date_ns, date_ns));
+        let continues = |prelude: &mut Prelude| {
+            let nearest_ns = date_ns.clamp(prelude.dates_ns.0, prelude.dates_ns.1);
+            Duration::from_nanos(date_ns.abs_diff(nearest_ns)) < GAP
+        };
+        if let Some(prelude) = self.prelude.take_if(continues) {
+            let area = self.place_for(Area::Personal);
+            self.areas[area].1.rewritten += prelude.personal;
+            self.change.rewritten += prelude.personal;
+            dates = (dates.0.min(prelude.dates_ns.0), dates.1.max(prelude.dates_ns.1));
+        }
+        self.dates_ns = Some((dates.0.min(date_ns), dates.1.max(date_ns)));
+    }
+
+    fn personal(&self) -> Tally {
+        self.places.get(&Area::Personal).map_or_else(Tally::default, |at| self.areas[*at].1)
     }
 
     /// What a burst that was no mass change leaves for the next one.
     pub fn as_prelude(&self) -> Option<Prelude> {
-        let prelude = Prelude { before_ms: self.begun_ms, authored_ms: self.authored_ms };
+        let prelude = Prelude {
+            before_ms: self.begun_ms,
+            authored_ms: self.authored_ms,
+            personal: self.personal().rewritten,
+            dates_ns: self.dates_ns?,
+        };
         (self.unexplained().rewritten >= SOME).then_some(prelude)
     }
 
@@ -525,8 +561,8 @@ impl Burst {
     /// Whether only work trees make this a mass change, and git may yet explain them. If a rename
     /// overtakes a checkout, git's own files come only under the new name.
     pub fn may_be_git(&self, now: Time) -> bool {
-        let personal = self.places.get(&Area::Personal).map_or(0, |at| self.areas[*at].1.total());
-        !self.are_many(personal) && self.suspected_at.is_none_or(|at| now.since(at) < GIT_AWAITED)
+        !self.are_many(self.personal().total())
+            && self.suspected_at.is_none_or(|at| now.since(at) < GIT_AWAITED)
     }
 
     /// The time up to which all changes must be known before an alert is raised.

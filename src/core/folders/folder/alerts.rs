@@ -176,6 +176,9 @@ impl Alerts {
             if burst.count(path, (old, &entry.kind), turn.now, exists) {
                 burst.recall_git_move(path, exists, has_moved(folder.index, folder.wants, dates));
                 burst.authored_ms = burst.authored_ms.max(authored_ms);
+                if entry.kind.has_content() {
+                    burst.note_date(entry.modified_ns);
+                }
             }
         }
         if let Some(burst) = bursts.get_mut(&by).filter(|_| entry.kind.has_content()) {

@@ -194,6 +194,28 @@ fn a_slow_recorder_does_not_keep_ransomware_from_being_reported() {
 }
 
 #[test]
+fn a_mass_change_that_is_published_in_two_parts_alerts_the_members_but_two_edits_do_not() {
+    for (pause, expected) in [(SECOND, 1), (60 * SECOND, 0)] {
+        play(members(2), move |world| {
+            let rewrite = |world: &mut World, numbers: std::ops::Range<usize>| {
+                numbers.for_each(|number| drop(world.write(0, &format!("documents/{number}"))));
+            };
+            rewrite(world, 0..80);
+            world.wait();
+            rewrite(world, 0..15);
+            world.run_for(SECOND + pause);
+            world.machines[0].store.sync();
+            world.crash(0, 0);
+            rewrite(world, 15..30);
+            world.wait();
+            world.boot(0);
+            world.wait();
+            assert_eq!(world.row(1).alerts.len(), expected);
+        });
+    }
+}
+
+#[test]
 fn a_checkout_raises_no_alert_if_restarts_separate_its_files_from_git_s_own() {
     play(members(2), |world| {
         world.write(0, ".git/HEAD");
