@@ -151,12 +151,14 @@ fn an_open_file_follows_a_rename_and_its_undoing() {
     sync(&[&desk, &nas]);
     let mut log = fs::File::options().append(true).open(nas.path("old/log")).unwrap();
     for (from, to) in [("old", "new"), ("new", "old")] {
+        writeln!(log, "{from}").unwrap();
+        sync(&[&nas, &desk]);
         desk.sh(&format!("mv notes/{from} notes/{to}"));
         wait_until("it is renamed", || names(&nas.files()) == [format!("{to}/log")]);
     }
     writeln!(log, "two").unwrap();
     drop(log);
-    assert_eq!(texts(&converge(&[&nas, &desk])), ["one\ntwo\n"]);
+    assert_eq!(texts(&converge(&[&nas, &desk])), ["one\nold\nnew\ntwo\n"]);
 }
 
 #[test]

@@ -13,11 +13,13 @@ pub(super) fn diverged(copy: &str) -> Option<FolderNotice> {
         "on one device, run git read-tree with that name and git stash; then merge that branch, \
          and delete it"
     } else if name.starts_with("refs/stash") {
-        "run git stash store with that name, and delete it with git update-ref -d"
+        "list that side's stashes with git reflog and that name, run git stash store with each id, \
+         and delete it with git update-ref -d"
     } else if name.starts_with("refs/") {
         "look at it with git show, and delete it with git update-ref -d"
     } else if name.starts_with("HEAD") {
-        "run git stash, switch to the branch that you want, and delete that file"
+        "run git read-tree with the branch that you want and git stash; then switch to it, and \
+         delete that file"
     } else {
         "run git reset, or the next commit may undo another one; then delete that file"
     };
@@ -29,13 +31,13 @@ pub(super) fn diverged(copy: &str) -> Option<FolderNotice> {
     Some(notice(text, advice.into()))
 }
 
-/// The notice about a branch whose repository is not at its path any more.
+/// The notice about a reference whose repository is not at its path any more.
 pub(super) fn stranded(path: &str) -> Option<FolderNotice> {
     let file = GitFile::of(path)?;
     let text = format!(
         "{} got a commit on {} while another device renamed or deleted it",
         file.repository,
-        file.branch()?
+        file.branch().unwrap_or(file.name)
     );
     let advice = format!(
         "copy its objects directory into the renamed repository, run git branch saved there with \

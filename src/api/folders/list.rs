@@ -115,7 +115,7 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
     };
     folder.notices = notices(&folder, &problems);
     folder.notices.extend(row.diverged.iter().filter_map(|copy| diverged(copy)));
-    folder.notices.extend(row.stranded.iter().filter_map(|branch| stranded(branch)));
+    folder.notices.extend(row.stranded.iter().filter_map(|path| stranded(path)));
     if folder.members.is_empty() {
         folder.notices.extend(unanswered(&folder));
     }

@@ -54,7 +54,7 @@ pub struct FolderRow {
     pub busy: Vec<String>,
     /// The conflict copies of git's references and indexes.
     pub diverged: Vec<String>,
-    /// The branches that got a commit while another device renamed or deleted their repository.
+    /// The references that got a commit while another device renamed or deleted their repository.
     pub stranded: Vec<String>,
     /// Local changes that are not published: all of them in a receive-only folder, otherwise the held ones.
     pub local: LocalChanges,

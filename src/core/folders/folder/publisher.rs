@@ -39,7 +39,7 @@ pub(super) struct Settling {
     /// The deleted files by their fingerprint, to recognise moves. Identical files of a renamed
     /// directory appear in the order in which they have gone.
     departed: BTreeMap<u64, VecDeque<FolderPath>>,
-    /// The fingerprints of the ripe files that are back at a deleted path, as when a rename is undone.
+    /// The fingerprints of ripe files that are back at a deleted path, as when a rename is undone.
     returning: BTreeSet<u64>,
     /// The files that a recorder has deleted since it began its last one.
     rotated: Vec<FolderPath>,

@@ -3,6 +3,7 @@
 //! Git writes `description` once, so its date identifies the repository.
 
 use super::FolderView;
+use crate::folders::git::is_users;
 use crate::folders::index::{Row, Seen};
 use crate::folders::state::Repository;
 use crate::folders::status::PATHS_SHOWN;
@@ -42,22 +43,24 @@ impl Repositories {
         })
     }
 
-    /// The first branches that are left of repositories that another device has taken away.
+    /// The first references that are left of repositories that another device has taken away.
     pub fn stranded(&self, folder: &FolderView) -> Vec<String> {
-        let mut branches = Vec::new();
+        let mut references = Vec::new();
         for Repository { git, .. } in &self.0 {
             let description = folder.index.get(&format!("{git}/description"));
             let Some(gone) = description.filter(Row::is_tombstone) else { continue };
-            let heads = format!("{git}/refs/heads/");
-            let left = folder.index.starting_with(&heads).filter(|(path, row)| {
+            let refs = format!("{git}/refs/");
+            let left = folder.index.starting_with(&refs).filter(|(path, row)| {
                 row.kind().has_content()
+                    && is_users(&path.as_bytes()[git.len() + 1..])
                     && row.entry.by != gone.entry.by
                     && folder.wants.get(path).is_none()
             });
-            branches
-                .extend(left.map(|(path, _)| path.to_string()).take(PATHS_SHOWN - branches.len()));
+            references.extend(
+                left.map(|(path, _)| path.to_string()).take(PATHS_SHOWN - references.len()),
+            );
         }
-        branches
+        references
     }
 
     /// Whether a repository is gone from its path, or `is_going`, and has just come to another.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::super::database::Database;
 use super::super::root::Place;
-use super::super::stamp::{stamp, stamp_of_placed};
+use super::super::stamp::{provisional, stamp, stamp_of_placed};
 use super::super::tables::Source;
 use super::in_use::Outgoing;
 use super::{Applier, Done, Failure, USES_MAX};
@@ -74,7 +74,8 @@ impl Applier<'_> {
         };
         let _lock = self.lock_for_git(deletion, &route.from)?;
         let mut meta = route.from.dir.stat(&old_name)?;
-        let mut is_known = Some(stamp(&meta)) == deletion.known;
+        let is_provisional = Some(provisional(stamp(&meta))) == deletion.known;
+        let mut is_known = is_provisional || Some(stamp(&meta)) == deletion.known;
         let mut lease = None;
         if let Some(outgoing) = &database {
             if (Database { dir: &route.to.dir, name: &new_name }).has_pages_elsewhere()? {
@@ -103,7 +104,8 @@ impl Applier<'_> {
         // If a program has written to the file or replaced it, the next scan finds that.
         let placed =
             route.to.dir.stat(&new_name).ok().filter(|now| is_known && now.inode == meta.inode);
-        let stamp = Some(stamp_of_placed(&meta, placed));
+        let stamp = stamp_of_placed(&meta, placed);
+        let stamp = Some(if is_provisional { provisional(stamp) } else { stamp });
         route.renames += 1;
         self.route = Some(route);
         Ok([Done { moved: true, ..Done::default() }, Done { stamp, ..Done::default() }])
