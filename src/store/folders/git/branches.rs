@@ -58,9 +58,19 @@ fn unpack(root: &Root, repository: &str) -> io::Result<bool> {
 }
 
 fn unpack_all(root: &Root, repository: &str) -> io::Result<bool> {
+    // A member's changes must be in the index, or they would look like the work of git.
+    let _applying = locked(&root.site.applying);
     let git = root.place(repository)?;
     let before = stamp(&git.dir.stat(PACKED_REFS.as_bytes())?);
     let packed = git.dir.open_file(PACKED_REFS.as_bytes())?;
+    let row = |path: &str| root.site.tables().row(&root.site.id, path).map_err(io::Error::other);
+    let content = hash::content(&packed, packed.meta()?.bytes)?.0;
+    let published = row(&format!("{repository}/{PACKED_REFS}"))?.map(|row| row.entry);
+    let published = published.filter(|entry| entry.kind.content() == Some(content));
+    let me = root.site.shared.me.get();
+    let is_own = published
+        .as_ref()
+        .is_none_or(|entry| me.is_none_or(|me| entry.version.is_by(me) != Some(false)));
     let mut is_changing = false;
     for (branch, commit) in
         packed_branches(&packed.read_at_most(PACKED_BYTES_MAX)?).take(UNPACKED_MAX)
@@ -71,6 +81,12 @@ fn unpack_all(root: &Root, repository: &str) -> io::Result<bool> {
             || root.conditions.filter.ignores(&path, false)
             || root.site.stat(&path)?.is_some()
         {
+            continue;
+        }
+        // Any other branch is on its way from a member, or a member has deleted or moved it.
+        let is_packed_here =
+            published.is_none() || row(&path)?.map_or(is_own, |row| row.entry.kind.has_content());
+        if !is_packed_here {
             continue;
         }
         let (above, name) = split(&path);

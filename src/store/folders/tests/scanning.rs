@@ -222,3 +222,19 @@ fn a_file_that_was_read_under_a_writer_is_read_again_and_never_taken_for_damaged
     let (found, ..) = bench.try_scan(Scope::Full { verify: true }).unwrap();
     assert_eq!((found.len(), found[0].damage), (1, None));
 }
+
+#[test]
+fn only_the_device_on_which_git_has_packed_a_branch_writes_it_back() {
+    const BRANCH: &str = ".git/refs/heads/main";
+    let packed = |digit: &str| format!("{} refs/heads/main\n", digit.repeat(40));
+    let bench = Bench::new();
+    bench.store.identify(NodeId([2; 32]));
+    bench.receive(".git/packed-refs", &packed("a"));
+    // The branch itself has yet to arrive.
+    bench.look(BRANCH, Notice::default());
+    assert_eq!(bench.read(BRANCH), None);
+
+    bench.write(".git/packed-refs", &packed("b"));
+    bench.look(".git/packed-refs", Notice::default());
+    assert_eq!(bench.read(BRANCH), Some("b".repeat(40) + "\n"));
+}
