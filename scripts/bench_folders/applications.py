@@ -24,8 +24,8 @@ SCRIPT = Path(__file__).resolve().parent.parent / "folder_programs.py"
 # These would otherwise rest during most of the measurement.
 PACES = {"git": 5, "npm": 10}
 SAVES = 30
-# The intervals between copies take half an hour to reach their length.
-DATABASE_S = 3_000
+# The intervals between copies double. The last one in this time has 16 minutes, and later ones have 17.
+DATABASE_S = 2_160
 BETWEEN_S = 0.5
 TRANSFERS = 5
 SCRUBBED_FILES, SCRUBBED_MIB = 128, 8
@@ -172,7 +172,8 @@ def scrub(pair: Pair, args: Namespace) -> Rows:
 
 
 def bytes_written(pid: int) -> int:
-    return int(Path(f"/proc/{pid}/io").read_text().split()[9])
+    counters = dict(line.split(": ") for line in Path(f"/proc/{pid}/io").read_text().splitlines())
+    return int(counters["write_bytes"])
 
 
 def newest_row(path: Path) -> float:
