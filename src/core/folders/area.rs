@@ -89,6 +89,11 @@ impl Area {
     }
 }
 
+/// Whether a file shows that there is a repository, or when it has last moved to another commit.
+pub(super) fn shows_git(path: &str) -> bool {
+    path.ends_with(".git/config") || path.ends_with(".git/logs/HEAD")
+}
+
 /// Whether a compiler has written a file, wherever it is.
 pub(super) fn is_compiled(path: &str) -> bool {
     COMPILED.iter().any(|ending| path.ends_with(ending))

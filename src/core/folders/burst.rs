@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::area::{Area, GitSign, git_sign, is_compiled};
+use super::area::{Area, GitSign, git_sign, is_compiled, shows_git};
 use super::entry::Kind;
 use super::index::{above, fnv1a};
 use super::setbacks::MOVES_AWAITED;
@@ -415,6 +415,8 @@ impl Burst {
     pub fn arrived(&mut self, path: &str, kind: &Kind, is_new: bool, now: Time) {
         let placed = (kind.fingerprint(), fnv1a(path.bytes()));
         self.moved.remove(&placed);
+        // That directory may be a work tree now.
+        self.last_directory.take_if(|_| shows_git(path));
         let elsewhere = || self.lost.range(with_content(placed.0)).next().map(|(lost, _)| *lost);
         if let Some(lost) = self.lost.contains_key(&placed).then_some(placed).or_else(elsewhere) {
             self.recover(lost);

@@ -9,6 +9,7 @@ use super::suspects::Unread;
 use super::view::view;
 use super::wants::{Origin, Stage};
 use super::{Folder, Phase, Turn};
+use crate::folders::area::shows_git;
 use crate::folders::contact::Urgency;
 use crate::folders::entry::Kind;
 use crate::folders::event::{Answer, Command, Effect, RowUpdate};
@@ -101,17 +102,21 @@ impl Folder {
     }
 
     /// A scan reports what is at some paths.
-    pub fn found_all(&mut self, scan: u64, found: Vec<Found>, turn: &mut Turn) {
+    pub fn found_all(&mut self, scan: u64, mut found: Vec<Found>, turn: &mut Turn) {
         let Some(begun) = self.schedule.begun(scan) else { return };
-        self.count_local_changes(&found, turn);
-        for found in found {
-            self.count_version(&found, begun, turn.now);
-            let found = if self.may_publish_in_git(&found) {
-                self.departures.hold(found)
-            } else {
-                Some(found)
-            };
-            found.into_iter().for_each(|found| self.found(found, turn));
+        // A repository that is new to the index may explain the other findings.
+        let signs = found.extract_if(.., |one| one.known.is_none() && shows_git(&one.path));
+        for batch in [signs.collect(), found] {
+            self.count_local_changes(&batch, turn);
+            for found in batch {
+                self.count_version(&found, begun, turn.now);
+                let found = if self.may_publish_in_git(&found) {
+                    self.departures.hold(found)
+                } else {
+                    Some(found)
+                };
+                found.into_iter().for_each(|found| self.found(found, turn));
+            }
         }
     }
 

@@ -19,7 +19,11 @@ fn is_calm(world: &World) -> bool {
 
 /// Checks a law on every member all the time, until a change has arrived.
 fn watch(world: &mut World, law: impl Fn(&World, usize) -> bool) {
-    for _ in 0..A_WHILE / (SECOND / 100) {
+    for step in 1..A_WHILE / (SECOND / 100) {
+        // A replica behind a relay is asked only now and then.
+        if world.setup.relay.is_some() && step % 500 == 0 {
+            world.command(1, Command::Rescan { verify: false });
+        }
         world.run_for(SECOND / 100);
         assert!(world.all().all(|i| law(world, i)));
         if world.all().all(|i| world.files(i) == world.files(0)) {
@@ -67,6 +71,22 @@ fn a_repository_that_is_checked_out_and_renamed_raises_no_alert_but_a_deleted_on
         world.delete(0, "new");
         world.wait();
         assert!(world.all().all(|i| world.row(i).alerts.len() == 1));
+    });
+}
+
+#[test]
+fn a_checkout_raises_no_alert_if_one_scan_finds_it_and_its_repository() {
+    play(members(2), |world| {
+        write_all(world, "work", 40);
+        world.wait();
+        world.crash(0, 0);
+        write_all(world, "work", 40);
+        for path in ["work/.git/config", "work/.git/logs/HEAD"] {
+            world.write(0, path);
+        }
+        world.boot(0);
+        world.wait();
+        assert!(is_calm(world));
     });
 }
 
