@@ -1,6 +1,6 @@
 //! Git repositories.
 
-use super::machine::{Machine, converge, mentions, running, share, sync};
+use super::machine::{Machine, mentions, running, share, sync};
 
 /// Runs a script in the repository. `save NAME` commits a new file.
 #[track_caller]
@@ -11,6 +11,19 @@ fn git(machine: &Machine, script: &str) -> String {
          save() {{ echo $1 >$1; git add $1; git commit -qm $1; }}
          mkdir -p notes/code; cd notes/code; {script}"
     ))
+}
+
+/// Syncs, and checks that both have the same files. The bytes of the index may differ: if it was
+/// sent between `git add` and `git commit`, the commit has only refreshed it.
+#[track_caller]
+fn converge(machines: &[&Machine; 2]) {
+    sync(machines);
+    let [one, other] = machines.map(|machine| {
+        let mut files = machine.files();
+        files.insert("code/.git/index".into(), git(machine, "git ls-files --stage"));
+        files
+    });
+    assert_eq!(one, other);
 }
 
 /// Two machines with a repository. `setup` follows the arguments of `git init`.
