@@ -4,6 +4,7 @@
 use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -175,9 +176,16 @@ impl Life {
     }
 }
 
+/// Each of these tests fills two cores, so they do not run beside each other.
+fn take_turn() -> MutexGuard<'static, ()> {
+    static TURN: Mutex<()> = Mutex::new(());
+    TURN.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
 fn real_programs_lose_nothing_and_raise_no_alert_but_ransomware_does() {
+    let _turn = take_turn();
     live(None, None, Life::work);
 }
 
@@ -186,5 +194,6 @@ fn real_programs_lose_nothing_and_raise_no_alert_but_ransomware_does() {
 fn real_programs_lose_nothing_while_the_devices_are_upgraded() {
     let old = std::env::var("KITH_LIFE_OLD").unwrap_or(env!("CARGO_BIN_EXE_kith").into());
     let old = fs::canonicalize(old);
+    let _turn = take_turn();
     live(None, old.expect("it exists").to_str(), Life::upgrade);
 }
