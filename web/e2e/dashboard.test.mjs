@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { inspect, SCREENS } from "./harness/inspect.mjs";
 import { suite } from "./harness/suite.mjs";
-import { until } from "./harness/wait.mjs";
+import { hasTexts, until } from "./harness/wait.mjs";
 
 const SYNC_MS = 60_000;
 /** The size of the large directory. `FILES=100000` measures the full size. */
@@ -83,7 +83,7 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     await page.reload();
     const [download] = await Promise.all([page.waitForEvent("download"), entry("plan.txt").locator(".save").click()]);
     assert.equal(readFileSync(await download.path(), "utf8"), "the second\n");
-    assert.deepEqual(await page.locator(".crumbs a").allTextContents(), ["All folders", name, "a&b #1"]);
+    await hasTexts(page.locator(".crumbs a"), ["All folders", name, "a&b #1"]);
     await inspect(visit, `browser-${screen}`);
 
     await entry("plan.txt").locator(".versions").click();

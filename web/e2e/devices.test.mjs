@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { inspect, SCREENS } from "./harness/inspect.mjs";
 import { suite } from "./harness/suite.mjs";
-import { until } from "./harness/wait.mjs";
+import { hasTexts, until } from "./harness/wait.mjs";
 
 const SYNC_MS = 60_000;
 const REFUSED = /status of 409/;
@@ -52,7 +52,7 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     await page.waitForSelector(`[data-peer="${five.erin.id}"]:has-text("offline")`);
     await inspect(visit, `devices-${screen}`);
     await page.click("#this-device");
-    assert.deepEqual(await page.locator("#card button:disabled").allTextContents(), ["Demote…", "Remove…"]);
+    await hasTexts(page.locator("#card button:disabled"), ["Demote…", "Remove…"]);
     await page.keyboard.press("Escape");
 
     await page.click(`[data-peer="${five.dave.id}"]`);
@@ -83,8 +83,8 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     await visit.tab("folders");
     const card = page.locator(".folder", { hasText: names[0] });
     await card.waitFor();
-    assert.deepEqual(await page.locator(".folder .name", { hasText: `(${screen})` }).allTextContents(), names);
-    assert.deepEqual(await card.locator("button:visible").allTextContents(), ["Browse", "Share…", ""]);
+    await hasTexts(page.locator(".folder .name", { hasText: `(${screen})` }), names);
+    await hasTexts(card.locator("button:visible"), ["Browse", "Share…", ""]);
     assert.doesNotMatch(await card.textContent(), /trash/i);
 
     const opener = `More actions for ${names[0]}`;
@@ -158,7 +158,7 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     await page.waitForSelector('#hits :text("the newest 100 matches")');
     await page.fill("[name=message-search]", `tür (${screen}`);
     await page.waitForSelector('#hits :text("2 messages found")');
-    assert.deepEqual(await page.locator(".hit :is(a, mark, b)").allTextContents(), ["From carol", `TÜR (${screen}`, "To carol", `Tür (${screen}`]);
+    await hasTexts(page.locator(".hit :is(a, mark, b)"), ["From carol", `TÜR (${screen}`, "To carol", `Tür (${screen}`]);
     await inspect(visit, `message-search-${screen}`);
     assert.ok((await five.alice.json("pull", "--peek")).letters.some(({ text, read }) => text.includes(`TÜR (${screen}`) && !read));
     await page.click(".hit a");

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { ails } from "./harness/axe.mjs";
 import { Visit } from "./harness/browser.mjs";
 import { suite } from "./harness/suite.mjs";
-import { until } from "./harness/wait.mjs";
+import { hasTexts, until } from "./harness/wait.mjs";
 
 const SYNC_MS = 30_000;
 const world = suite();
@@ -97,7 +97,7 @@ test("an offered folder is accepted, shared with another member and unshared", w
   await page.waitForSelector("[data-folder-offer]", { state: "detached" });
 
   await page.click(`[data-folder="${mine}"] .share`);
-  assert.deepEqual(await page.locator(".picker label").allTextContents(), ["bob", "carol", "dave"], "a removed device is not offered");
+  await hasTexts(page.locator(".picker label"), ["bob", "carol", "dave"], "a removed device is not offered");
   await page.getByRole("checkbox", { name: "carol" }).check();
   await page.check("dialog [name=read_only]");
   await page.click("dialog [type=submit]");
@@ -158,10 +158,10 @@ test("an encrypted replica is added, accepted, verified, unshared and removed", 
   await folder.locator(".opener").click();
   await folder.locator(".send").click();
   await page.waitForSelector("dialog [name=to]");
-  assert.deepEqual(await page.locator("dialog[open] option").allTextContents(), ["Choose a device", "bob", "dave"], "a replica gets no ticket");
+  await hasTexts(page.locator("dialog[open] option"), ["Choose a device", "bob", "dave"], "a replica gets no ticket");
   await page.keyboard.press("Escape");
   await folder.locator(".share").click();
-  assert.deepEqual(await page.locator(".picker label").allTextContents(), ["bob", "dave"], "a replica gets no plain access");
+  await hasTexts(page.locator(".picker label"), ["bob", "dave"], "a replica gets no plain access");
   await page.click("[data-access=encrypted] .unshare");
   await page.click("dialog [name=yes]");
 
