@@ -5,6 +5,7 @@ mod litter;
 mod marks;
 mod patterns;
 
+use std::collections::btree_set::Range;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -17,7 +18,7 @@ pub use self::marks::{Mark, Marks};
 use self::patterns::Patterns;
 use super::conflict::original_of;
 use super::git::is_in_git;
-use super::index::above;
+use super::index::{above, is_within};
 use crate::pieces::names::real_path;
 use crate::text::typed::decode;
 
@@ -184,6 +185,20 @@ impl RuleTree {
         self.kith.is_empty() && self.git.is_empty()
     }
 
+    /// Whether the rule files above two directories are sure to say the same about all below them.
+    fn is_alike_below(&self, one: &str, other: &str) -> bool {
+        let is_neutral = |directory: &str, other: &str| {
+            above(directory).chain([""]).all(|base| {
+                let relative = real_path(directory[base.len()..].trim_start_matches('/'));
+                let layers = [&self.kith, &self.git].into_iter();
+                layers.filter_map(|layer| layer.get(base)).flatten().all(|rules| {
+                    is_within(other, base) && !rules.patterns.may_single_out(&relative)
+                })
+            })
+        };
+        is_in_git(one) == is_in_git(other) && is_neutral(one, other) && is_neutral(other, one)
+    }
+
     /// Whether the rules ignore the path itself; none if they leave that open. The nearest file with a matching pattern
     /// decides, and git's files only if none of kith's does. Of several versions, the one that ignores counts.
     fn verdict(&self, path: &str, directory: bool) -> Option<bool> {
@@ -270,6 +285,15 @@ impl Filter {
             && self.rules.verdict(path, false).is_none()
     }
 
+    /// Whether a file is sure to be left out below both of two directories, or below neither.
+    pub fn is_alike_below(&self, one: &str, other: &str) -> bool {
+        let has_exceptions = |directory: &str| {
+            let private = paths_below(&self.private, &directory.to_ascii_lowercase());
+            paths_below(&self.excluded, directory).chain(private).next().is_some()
+        };
+        !has_exceptions(one) && !has_exceptions(other) && self.rules.is_alike_below(one, other)
+    }
+
     /// Whether the user leaves anything out.
     pub fn has_rules(&self) -> bool {
         !self.excluded.is_empty() || !self.rules.is_empty()
@@ -285,6 +309,12 @@ impl Filter {
 /// Whether a path is one of these, or lies below one.
 pub(super) fn is_covered(path: &str, paths: &BTreeSet<String>) -> bool {
     !paths.is_empty() && (paths.contains(path) || above(path).any(|above| paths.contains(above)))
+}
+
+/// Those of the paths that lie below a directory.
+pub(super) fn paths_below<'a>(paths: &'a BTreeSet<String>, directory: &str) -> Range<'a, String> {
+    // In the order of paths, `0` follows `/`.
+    paths.range(format!("{directory}/")..format!("{directory}0"))
 }
 
 /// Whether kith uses this file name itself.
@@ -393,6 +423,25 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn directories_that_are_alike_below_ignore_the_same_files(
+            base in "(a/|b/|)",
+            rule in r"!?/?((a|b|\*|\*\*|\[ab\])/){0,2}(a|x|\*|\*\*)",
+            [one, other] in prop::array::uniform2("[abc](/[ab])?"),
+        ) {
+            let rules = Rules::parse(format!("x\n{rule}").as_bytes()).expect("readable");
+            let mut filter = Filter::default();
+            filter.rules.insert(&format!("{base}{RULES_FILE}"), vec![rules]);
+            // Rules inside a directory move with it.
+            let is_plain = |top: &str| !filter.ignores(top, true) && base != format!("{top}/");
+            if is_plain(&one) && is_plain(&other) && filter.is_alike_below(&one, &other) {
+                for file in ["x", "a", "a/x", "b/a"] {
+                    let [here, there] = [&one, &other].map(|top| format!("{top}/{file}"));
+                    prop_assert_eq!(filter.ignores(&here, false), filter.ignores(&there, false));
+                }
+            }
+        }
+
         #[test]
         fn no_file_panics_and_a_final_rule_always_holds(mut file in prop::collection::vec(any::<u8>(), 0..200)) {
             file.splice(0..0, *b"#\n");

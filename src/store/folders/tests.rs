@@ -98,10 +98,13 @@ impl Bench {
     }
 
     fn on_disk(quirks: &'static [Quirk]) -> Bench {
-        let Bench { home, store, id, countdown, failures } = Bench::new();
+        Bench::new().with_faults(Faults::of_disk(quirks))
+    }
+
+    fn with_faults(self, faults: Faults) -> Bench {
+        let Bench { home, store, id, countdown, failures } = self;
         drop(store);
-        let (store, _) =
-            FolderStore::open(Some(home.path()), Vec::new(), Faults::of_disk(quirks)).unwrap();
+        let (store, _) = FolderStore::open(Some(home.path()), Vec::new(), faults).unwrap();
         store.recall(&id).unwrap();
         Bench { home, store, id, countdown, failures }
     }

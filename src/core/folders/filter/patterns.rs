@@ -66,6 +66,19 @@ impl Patterns {
         self.all.iter().any(Pattern::is_negative)
     }
 
+    /// Whether a pattern may match a path below a directory because of that directory's own path.
+    pub fn may_single_out(&self, directory: &[u8]) -> bool {
+        let top = directory.split(|byte| *byte == b'/').next();
+        self.all.iter().any(|pattern| {
+            let slash = pattern.text.iter().position(|byte| *byte == b'/');
+            match (slash, pattern.first_wildcard_pos) {
+                (None, _) => pattern.text.windows(2).any(|pair| pair == b"**"),
+                (Some(slash), Some(wildcard)) if wildcard < slash => true,
+                (Some(slash), _) => top == Some(&pattern.text[..slash]),
+            }
+        })
+    }
+
     /// The numbers of the patterns that may match.
     fn candidates(&self, path: &[u8]) -> impl Iterator<Item = usize> {
         let longest = if self.filed.is_empty() { 0 } else { KEY_BYTES };

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::FolderView;
 use crate::folders::entry::Entry;
-use crate::folders::filter::{is_covered, is_rules_file};
+use crate::folders::filter::{is_covered, is_rules_file, paths_below};
 use crate::folders::index::{FolderPath, above, fnv1a, is_within};
 use crate::folders::member::Member;
 use crate::folders::state::FolderState;
@@ -156,8 +156,7 @@ impl Exclusions {
         let mut is_new = false;
         let pairs = above(from).map_while(|old| Some((old, renamed(old, from, to)?)));
         if let Some((old, new)) = pairs.last() {
-            // In the order of paths, `0` follows `/`.
-            for path in all.range(format!("{old}/")..format!("{old}0")) {
+            for path in paths_below(all, old) {
                 is_new |= self.propose(old, &format!("{new}{}", &path[old.len()..]), folder, now);
             }
         }

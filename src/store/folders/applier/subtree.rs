@@ -94,7 +94,11 @@ impl<'a> Subtrees<'a> {
     ) -> Result<bool, Failure> {
         let root = &applier.root;
         root.forget_places();
-        if unless_gone(root.place(to))?.is_some() || !self.has_only(root, from, files)? {
+        // A file that a program makes just now moves along, and must stay as private as it was.
+        if !root.conditions.filter.is_alike_below(from, to)
+            || unless_gone(root.place(to))?.is_some()
+            || !self.has_only(root, from, files)?
+        {
             return Ok(false);
         }
         changes.try_for_each(|change| applier.admit(change))?;
@@ -106,11 +110,7 @@ impl<'a> Subtrees<'a> {
         applier.route = None;
         applier.root.forget_places();
         route.from.dir.rename(&real(old_name), &route.to.dir, &real(new_name))?;
-        // A program may just have made a file that only its old path keeps private.
-        let is_unchanged = self.has_only(&applier.root, to, files).unwrap_or(false);
-        applier.root.forget_places();
-        Ok(is_unchanged
-            || route.to.dir.rename(&real(new_name), &route.from.dir, &real(old_name)).is_err())
+        Ok(true)
     }
 
     /// Whether a directory has exactly these files.

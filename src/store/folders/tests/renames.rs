@@ -1,6 +1,7 @@
 //! Moves that the core has recognised.
 
 use super::*;
+use crate::os::Op;
 
 /// The changes of a move of the file `d/x`, which says "text".
 fn prepare() -> (Bench, Vec<Apply>) {
@@ -110,6 +111,48 @@ fn a_renamed_directory_takes_along_nothing_but_the_moved_files() {
     changes.insert(0, bench.change("d/s", Kind::Directory));
     assert_eq!(applied(&bench, changes), 7);
     assert!(bench.path("d/s").is_dir());
+}
+
+#[test]
+fn a_file_that_is_made_during_a_rename_stays_where_a_rule_keeps_it_private() {
+    let (bench, changes) = prepare_tree();
+    bench.write(".kithignore", "/d/key");
+    bench.index();
+    let key = bench.path("d/key");
+    let bench = bench.with_faults(Faults::when(move |op| {
+        if op == Op::Rename {
+            fs::create_dir_all(key.parent().unwrap()).unwrap();
+            fs::write(&key, "secret").unwrap();
+        }
+        false
+    }));
+    assert_eq!(applied(&bench, changes), 6);
+    assert_eq!((bench.texts("d"), bench.texts("e").len()), (vec!["secret".into()], TREE.len()));
+}
+
+#[test]
+fn a_log_is_not_published_if_its_directory_is_renamed_at_any_step_of_a_scan() {
+    for steps in 1.. {
+        let bench = Bench::new();
+        bench.write("d/db", &format!("SQLite format 3\0{:496}", ""));
+        bench.write("d/db-wal", "rows");
+        let (from, to) = (bench.path("d"), bench.path("e"));
+        let countdown = Arc::new(AtomicI64::new(0));
+        let left = countdown.clone();
+        let bench = bench.with_faults(Faults::when(move |_| {
+            if left.fetch_sub(1, Ordering::Relaxed) == 1 {
+                fs::rename(&from, &to).unwrap();
+            }
+            false
+        }));
+        countdown.store(steps, Ordering::Relaxed);
+        let found = bench.try_scan(Scope::Full { verify: false }).unwrap().0;
+        let mut live = found.iter().filter(|found| found.now.is_some());
+        assert!(live.all(|found| !found.path.ends_with("-wal")), "at step {steps}: {found:?}");
+        if countdown.swap(0, Ordering::Relaxed) > 0 {
+            break;
+        }
+    }
 }
 
 #[test]
