@@ -231,6 +231,43 @@ fn the_user_is_told_if_two_devices_switch_to_different_branches() {
     git(&lap, "git switch -qc two");
     lap.start();
     desk.until("it says so", |status| mentions(&status["notices"], "have changed HEAD"));
+    sync(&[&desk, &lap]);
+    git(&desk, "git read-tree one; git stash; git switch -q one; rm .git/HEAD.conflict-*");
+    sync(&[&desk, &lap]);
+    assert_eq!(git(&lap, "git status -sb"), "## one\n");
+    assert!(!mentions(&lap.status()["notices"], "have changed HEAD"));
+}
+
+#[test]
+#[ignore = "system: needs git"]
+fn the_advice_saves_all_stashes_of_two_devices() {
+    let [desk, mut lap] = repository("");
+    lap.stop();
+    for machine in [&desk, &lap] {
+        let label = &machine.label;
+        git(machine, &format!("for n in 1 2; do echo {label}$n >first; git stash -q; done"));
+    }
+    lap.start();
+    desk.until("it says so", |status| mentions(&status["notices"], "git stash store"));
+    sync(&[&desk, &lap]);
+    let advice = "other=refs/$(cd .git/refs; echo stash.conflict-*)
+        for id in $(git reflog --format=%H $other); do git stash store $id; done
+        git update-ref -d $other";
+    git(&desk, advice);
+    sync(&[&desk, &lap]);
+    let stashed = "for id in $(git stash list --format=%H); do git show $id:first; done | sort";
+    assert_eq!(git(&lap, stashed), "desk1\ndesk2\nlap1\nlap2\n");
+}
+
+#[test]
+#[ignore = "system: needs git"]
+fn the_user_is_told_if_a_stash_meets_a_rename() {
+    let [desk, mut lap] = repository("; echo text >.git/description");
+    lap.stop();
+    desk.sh("mv notes/code notes/moved");
+    git(&lap, "echo edit >first; git stash -q");
+    lap.start();
+    desk.until("it says so", |status| mentions(&status["notices"], "a commit on refs/stash"));
 }
 
 #[test]

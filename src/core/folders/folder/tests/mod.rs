@@ -2,6 +2,7 @@
 
 mod alerts;
 mod damage;
+mod puller;
 mod replicas;
 mod restoring;
 
@@ -75,12 +76,17 @@ impl Bench {
 
     /// Runs one turn. Its effects replace those in `out`.
     fn turn<T>(&mut self, run: impl FnOnce(&FolderView, &mut Turn) -> T) -> T {
+        self.change(|folder, turn| run(&folder.view(), turn))
+    }
+
+    /// The same for a turn that changes the folder.
+    fn change<T>(&mut self, run: impl FnOnce(&mut Folder, &mut Turn) -> T) -> T {
         self.out.clear();
         let unix_ms = self.unix_ms();
         let mut turn = Turn {
             me: &ME,
             author: Author::new(&ME, 1),
-            label: &self.folder.label,
+            label: &self.folder.label.clone(),
             unix_ms,
             now: self.now,
             peers: &self.peers,
@@ -93,6 +99,6 @@ impl Bench {
             sending: 0,
             out: &mut self.out,
         };
-        run(&self.folder.view(), &mut turn)
+        run(&mut self.folder, &mut turn)
     }
 }
