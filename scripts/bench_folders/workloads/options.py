@@ -9,6 +9,7 @@ from collections.abc import Collection
 from pathlib import Path
 
 import syncthing_setup
+from baseline import executable
 
 from .transfers import HOME, LAN
 
@@ -51,7 +52,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         parser.add_argument(flag, type=positive, default=default, metavar="N", help=f"{about} ({default})")
     parser.add_argument("--syncthing-rounds", type=positive, metavar="N", help="fewer rounds for Syncthing (--rounds)")
     parser.add_argument(
-        "--baseline", type=Path, action="append", default=[], metavar="PATH", help="home, lan: also measure this kith"
+        "--baseline", type=executable, action="append", default=[], metavar="PATH", help="home, lan: also this kith"
     )
     parser.add_argument("--tree", type=Path, metavar="DIR", help="home, lan: use this directory as the source tree")
     parser.add_argument(
@@ -76,10 +77,7 @@ def resolve(parser: ArgumentParser, args: Namespace, systems: Collection[str], w
     for directory in (args.tree, args.dir):
         if directory and not os.path.isdir(directory):
             parser.error(f"{directory} is not a directory")
-    for path in args.baseline:
-        if not (path.is_file() and os.access(path, os.X_OK)):
-            parser.error(f"{path} is not a program")
-        args.only.append(f"kith {path}")
+    args.only += [f"kith {path}" for path in args.baseline]
     if os.getpid() != 1:
         sys.exit("bench: this needs its own namespaces; run scripts/bench.sh folders")
     if os.environ.get("BENCH_UNPRIVILEGED") and set(args.what) & set(WORKLOADS):
