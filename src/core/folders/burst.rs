@@ -237,15 +237,20 @@ impl Burst {
         old.has_content() && !is_empty && !old.is_like(new)
     }
 
-    /// Counts the change of a file from `old` to `new`. Returns whether it is a new loss. `exists`: as in [`Area::of`].
+    /// Counts the change of a file from `old` to `new`. Returns whether it is a new loss.
+    /// `dates`: those of `old` and `new`. `exists`: as in [`Area::of`].
     pub fn count(
         &mut self,
         path: &str,
         (old, new): (&Kind, &Kind),
+        dates: (i64, i64),
         now: Time,
         exists: impl Fn(&str) -> bool,
     ) -> bool {
         let deleted = !new.has_content();
+        if deleted {
+            self.recall_arrival(path, old, dates, now);
+        }
         let area = self.place_of(path, exists);
         self.note_git_sign(path, Loss { area, deleted }, now);
         let placed = (old.fingerprint(), fnv1a(path.bytes()));
@@ -435,7 +440,7 @@ impl Burst {
 
     /// Notes the dates of a file and of its deletion, before that is counted. Deletions may be
     /// published long after the files that took their place, but then these are among them.
-    pub fn recall_arrival(&mut self, path: &str, old: &Kind, dates: (i64, i64), now: Time) {
+    fn recall_arrival(&mut self, path: &str, old: &Kind, dates: (i64, i64), now: Time) {
         let (written_ns, deleted_ns) = dates;
         let series = self.series.entry(series_of(path)).or_default();
         let first_ns = series.first_deleted_ns.map_or(deleted_ns, |ns| ns.min(deleted_ns));

@@ -16,7 +16,7 @@ impl Changes {
     }
 
     fn lose(&mut self, path: &str, old: u32, new: &Kind) {
-        self.0.count(path, (&file(old), new), Time(0), |path| path == "code/.git/HEAD");
+        self.0.count(path, (&file(old), new), (0, 0), Time(0), |path| path == "code/.git/HEAD");
     }
 
     fn add(&mut self, path: &str, content: u32) {
@@ -44,6 +44,15 @@ impl Changes {
 }
 
 #[test]
+fn an_alert_ends_if_the_new_paths_of_a_rename_come_after_it() {
+    let mut changes = Changes::among(1_000);
+    (0..200).for_each(|number| changes.delete(&format!("old/{number}"), number));
+    assert_eq!(changes.alert(), Some((200, 0)));
+    (0..200).for_each(|number| changes.add(&format!("new/{number}"), number));
+    assert_eq!(changes.alert(), None);
+}
+
+#[test]
 fn a_move_may_show_its_new_path_first_but_a_new_file_is_not_its_own_copy() {
     let mut changes = Changes::among(1_000);
     for number in 0..200 {
@@ -59,7 +68,7 @@ fn a_move_may_show_its_new_path_first_but_a_new_file_is_not_its_own_copy() {
     for number in 0..200 {
         let path = format!("kept/{number}/file");
         changes.add(&path, number);
-        changes.0.count(&path, (&file(number), &Kind::Deleted), Time(0) + GAP, |_| false);
+        changes.0.count(&path, (&file(number), &Kind::Deleted), (0, 0), Time(0) + GAP, |_| false);
     }
     assert!(changes.0.is_alarming());
     assert_eq!(changes.0.change().deleted, 200);

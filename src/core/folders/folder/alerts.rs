@@ -114,10 +114,7 @@ impl Alerts {
             let exists = |path: &str| {
                 shares(folder.index, path) || self.repositories.was_head(path, dates.1, folder)
             };
-            if !new.has_content() {
-                burst.recall_arrival(path, old, dates, turn.now);
-            }
-            if burst.count(path, (old, new), turn.now, exists) {
+            if burst.count(path, (old, new), dates, turn.now, exists) {
                 burst.recall_git_move(path, exists, has_moved(folder.index, folder.wants, dates));
                 burst.authored_ms = turn.unix_ms;
                 is_mass = burst.is_mass();
@@ -170,10 +167,7 @@ impl Alerts {
                     || self.repositories.was_head(path, entry.modified_ns, folder)
             };
             let dates = (row.entry.modified_ns, entry.modified_ns);
-            if !entry.kind.has_content() {
-                burst.recall_arrival(path, old, dates, turn.now);
-            }
-            if burst.count(path, (old, &entry.kind), turn.now, exists) {
+            if burst.count(path, (old, &entry.kind), dates, turn.now, exists) {
                 burst.recall_git_move(path, exists, has_moved(folder.index, folder.wants, dates));
                 burst.authored_ms = burst.authored_ms.max(authored_ms);
                 if entry.kind.has_content() {

@@ -16,6 +16,7 @@ use super::super::stamp::stamp;
 use super::index::is_unwritable;
 use super::lock::is_being_changed;
 use crate::folders::git::{PACKED_REFS, last_logged_ns, packed_branches};
+use crate::folders::index::Row;
 use crate::os::{File, unless_gone};
 use crate::pieces::names::{check_path, portable_path, real};
 use crate::store::pieces::place::split;
@@ -63,9 +64,8 @@ fn unpack_all(root: &Root, repository: &str) -> io::Result<bool> {
     let git = root.place(repository)?;
     let before = stamp(&git.dir.stat(PACKED_REFS.as_bytes())?);
     let packed = git.dir.open_file(PACKED_REFS.as_bytes())?;
-    let row = |path: &str| root.site.tables().row(&root.site.id, path).map_err(io::Error::other);
     let content = hash::content(&packed, packed.meta()?.bytes)?.0;
-    let published = row(&format!("{repository}/{PACKED_REFS}"))?.map(|row| row.entry);
+    let published = row(root, &format!("{repository}/{PACKED_REFS}"))?.map(|row| row.entry);
     let published = published.filter(|entry| entry.kind.content() == Some(content));
     let me = root.site.shared.me.get();
     let is_own = published
@@ -84,8 +84,8 @@ fn unpack_all(root: &Root, repository: &str) -> io::Result<bool> {
             continue;
         }
         // Any other branch is on its way from a member, or a member has deleted or moved it.
-        let is_packed_here =
-            published.is_none() || row(&path)?.map_or(is_own, |row| row.entry.kind.has_content());
+        let is_packed_here = published.is_none()
+            || row(root, &path)?.map_or(is_own, |row| row.entry.kind.has_content());
         if !is_packed_here {
             continue;
         }
@@ -114,16 +114,19 @@ fn unpack_all(root: &Root, repository: &str) -> io::Result<bool> {
     Ok(is_changing)
 }
 
+fn row(root: &Root, path: &str) -> io::Result<Option<Row>> {
+    root.site.tables().row(&root.site.id, path).map_err(io::Error::other)
+}
+
 /// When a branch got the commit in this file. The date decides a conflict.
 fn date(root: &Root, repository: &str, branch: &str, file: &File) -> io::Result<Option<i64>> {
-    let site = root.site;
     let content = hash::content(file, file.meta()?.bytes)?.0;
-    let row =
-        site.tables().row(&site.id, &format!("{repository}/{branch}")).map_err(io::Error::other)?;
+    let row = row(root, &format!("{repository}/{branch}"))?;
     if let Some(row) = row.filter(|row| row.entry.kind.content() == Some(content)) {
         return Ok(Some(row.entry.modified_ns));
     }
-    let Some(log) = unless_gone(open_live(site, &format!("{repository}/logs/{branch}")))? else {
+    let Some(log) = unless_gone(open_live(root.site, &format!("{repository}/logs/{branch}")))?
+    else {
         return Ok(None);
     };
     let bytes = log.meta()?.bytes;
