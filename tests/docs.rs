@@ -20,7 +20,8 @@ use clap::error::ErrorKind;
 use tempfile::TempDir;
 
 /// Commands whose result depends on another daemon. They are repeated until they have printed the expected output.
-const EVENTUAL: [&str; 9] = [
+const EVENTUAL: [&str; 10] = [
+    "ls photos/",
     "accept papers",
     " devices --tag",
     " servers.conf",
@@ -310,13 +311,14 @@ fn read(path: &Path) -> String {
 }
 
 /// The pages whose `console` blocks the tests below run.
-const FOLLOWED: [&str; 18] = [
+const FOLLOWED: [&str; 19] = [
     "README.md",
     "backup.md",
     "cluster.md",
     "devices.md",
     "files.md",
     "folders.md",
+    "large-folders.md",
     "messages.md",
     "nas.md",
     "predecessors.md",
@@ -434,6 +436,11 @@ fn the_page_on_the_predecessors_works() {
 #[test]
 fn the_page_on_replicas_works() {
     Reader::after_readme().follow("docs/replicas.md");
+}
+
+#[test]
+fn the_page_on_large_folders_works() {
+    Reader::after_readme().follow("docs/large-folders.md");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! The Folders actor: the actor around [`crate::folders`]. Its worker threads read and write the folders.
 
+mod browsing;
 mod commands;
 mod disk;
 pub(super) mod events;
@@ -31,6 +32,7 @@ use super::cores::Cores;
 use super::gathering::Gathering;
 use super::worker::Workers;
 use crate::alarms::Alarms;
+use crate::folders::browsing::DiskTask;
 use crate::folders::event::{Effect, Event, FileState, Limits};
 use crate::folders::frame::FolderFrame;
 use crate::folders::layout::Part;
@@ -121,6 +123,8 @@ pub struct FoldersDriver {
     replies: BTreeMap<u64, Reply>,
     /// Who waits for each change of the offers.
     sharers: BTreeMap<u64, Caller<()>>,
+    /// What follows each errand of the core.
+    sequels: BTreeMap<u64, browsing::Sequel>,
     last_job: u64,
     events: Events,
     /// The running conversations with replicas. Each ends when its sender is dropped.
@@ -158,6 +162,7 @@ impl FoldersDriver {
             opening: BTreeMap::new(),
             replies: BTreeMap::new(),
             sharers: BTreeMap::new(),
+            sequels: BTreeMap::new(),
             last_job: 0,
             events: Events::default(),
             replica_jobs: BTreeMap::new(),
@@ -359,6 +364,18 @@ impl Driver for FoldersDriver {
             }
             Effect::Release { folder, path } => actor.store.release(&folder, &path),
             Effect::Answer { job, answer } => actor.answer(job, answer),
+            Effect::Browsed { job, outcome } => {
+                if let Some(sequel) = actor.sequels.remove(&job) {
+                    sequel(actor, outcome, ctx);
+                }
+            }
+            // A list need not wait for the folder's writes.
+            Effect::AskDisk { folder, number, task: task @ DiskTask::List(_) } => {
+                actor.run_disk_task(folder, (number, task), ctx)
+            }
+            Effect::AskDisk { folder, number, task } => {
+                actor.enqueue(folder, ctx, |batch| batch.tasks.push((number, task)))
+            }
             Effect::Warn { folder, problem } => actor.warn(folder, &problem, ctx),
             Effect::Prepare { folder, path, content } => {
                 actor.prepare(NewContent { folder, path, content }, ctx);

@@ -2,6 +2,7 @@
 //! costs. Events of cores are in [`crate::wiring`].
 
 mod asked;
+mod browsing;
 mod folders;
 mod mail;
 mod members;
@@ -24,6 +25,7 @@ use crate::net::lanes::Link;
 use crate::net::session::Origin;
 use crate::wire::ByeFrame;
 pub use asked::*;
+pub use browsing::*;
 pub use folders::*;
 pub use mail::*;
 pub use members::*;

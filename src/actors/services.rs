@@ -6,13 +6,13 @@ use super::messages::{
     AcceptFolder, Acknowledge, AddFolder, AddOffer, ChangeHosting, ChangeMembers, ChangeSetting,
     ChangeSharing, ChangeTags, ClearTransfers, CloseForward, ConfigWanted, ConflictWanted, Connect,
     ControlFolder, ControlReplica, ConversationWanted, Decide, DeclineFiles, DeleteLetters,
-    DeliveriesWanted, FiguresWanted, FilesSent, FindLetters, FolderLogWanted, FolderOffersWanted,
-    FoldersWanted, Forget, ForwardsWanted, GetFile, HostedWanted, LeaveFolder, LeftoversWanted,
-    LetterWanted, LettersWanted, MembersWanted, OpenForward, OpenPort, PeersWanted,
-    PendingRestartWanted, PinsWanted, PlanSharing, Probe, Pull, Push, RefreshRouterPort,
-    RelaysWanted, Reload, ResolveConflict, RestoreFile, SettingsWanted, Share, Shout, Shutdown,
-    StartQuery, StatusWanted, StopOffer, StopTransfer, Tell, Trace, UnpinLabel, VersionsWanted,
-    WebUiAccess, WhyWanted,
+    DeliveriesWanted, FiguresWanted, FilesSent, FindLetters, FindPath, FolderLogWanted,
+    FolderOffersWanted, FoldersWanted, Forget, ForwardsWanted, FreePath, GetFile, HostedWanted,
+    LeaveFolder, LeftoversWanted, LetterWanted, LettersWanted, ListFolder, MembersWanted,
+    OpenForward, OpenPort, PeersWanted, PendingRestartWanted, PinsWanted, PlanSharing, Probe, Pull,
+    Push, ReadPart, RefreshRouterPort, RelaysWanted, Reload, ResolveConflict, RestoreFile,
+    SettingsWanted, Share, Shout, Shutdown, StartQuery, StatusWanted, StopOffer, StopTransfer,
+    Tell, Trace, UnpinLabel, VersionsWanted, WebUiAccess, WhyWanted,
 };
 use crate::hooks::Dispatcher;
 use crate::mesh::topology::Topology;
@@ -113,6 +113,14 @@ pub struct Services {
     pub restore_file: Recipient<RestoreFile>,
     /// Folders: lists the versions of files.
     pub folder_versions: Recipient<VersionsWanted>,
+    /// Folders: lists what this device and the members have.
+    pub list_folder: Recipient<ListFolder>,
+    /// Folders: finds the folder around a path.
+    pub find_path: Recipient<FindPath>,
+    /// Folders: reads a part of a file.
+    pub read_part: Recipient<ReadPart>,
+    /// Folders: removes the local files of an excluded path.
+    pub free_path: Recipient<FreePath>,
     /// Folders: lists the latest changes.
     pub folder_log: Recipient<FolderLogWanted>,
     /// Folders: acts on a folder.

@@ -429,7 +429,8 @@ pub fn folder() -> ShownFolder {
         skipped: vec![("a\tb".into(), "its name cannot be shared".into())],
         confirm_deletes: false,
         ignoring: Default::default(),
-        excluded: Vec::new(),
+        selection: Default::default(),
+        unselected: Vec::new(),
         withheld: Vec::new(),
         unsaved: None,
     }
@@ -508,7 +509,7 @@ pub fn folder_offer() -> crate::folders::sharing::OfferRow {
     let name = Text::first_of("photos");
     let offer =
         Offer { number: 1, key: FolderKey::Read([8; 32]), name, writers: Default::default() };
-    OfferRow { from: id(2), offer, upgrade: false }
+    OfferRow { from: id(2), offer, upgrade: false, size: None }
 }
 
 /// The ticket of [`folder`].

@@ -40,8 +40,8 @@ pub use self::replicas::{
 };
 pub use self::setup::{ConfigVerb, LogsArgs, RelaunchArgs, StopArgs, TrialArgs, UpArgs};
 pub use folders::{
-    AcceptArgs, ConflictSide, FolderMode, FolderOptions, FolderVerb, OneFolder, OnePath,
-    ResolveArgs, RestoreArgs, ShareArgs, WaitArgs,
+    AcceptArgs, ConflictSide, FolderMode, FolderOptions, FolderVerb, ListArgs, ListOrder,
+    OneFolder, ResolveArgs, RestoreArgs, ShareArgs, SomePaths, WaitArgs,
 };
 pub use letters::{DeleteArgs, LettersArgs, OneLetter, PullArgs, PushArgs, ReadArgs, SendArgs};
 

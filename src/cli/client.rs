@@ -9,7 +9,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use serde::de::DeserializeOwned;
-use ureq::http::Response;
+use ureq::http::{HeaderValue, Response};
 use ureq::{Agent, Body, BodyReader, Error, RequestBuilder, Timeout};
 
 pub use stream::{Event, Events};
@@ -29,6 +29,8 @@ const UNANSWERED: &str = "try again in a moment; the request may still take effe
 const JSON: &str = "application/json";
 /// A daemon that is silent for this long hangs. In an event stream, it sends its status every two seconds.
 const SILENCE_MAX: Duration = Duration::from_secs(25);
+/// The same for a file, whose next piece may come over a slow link after another member has failed.
+const DOWNLOAD_SILENCE_MAX: Duration = Duration::from_secs(600);
 /// Maximum size of an answer in bytes; ten times the size of a graph with ten thousand nodes.
 const ANSWER_BYTES_MAX: u64 = 64 << 20;
 /// Maximum length of the head of an answer in bytes.
@@ -51,6 +53,16 @@ pub struct Client {
 pub struct Reply<T> {
     pub text: String,
     shape: PhantomData<fn() -> T>,
+}
+
+/// A file that is being sent.
+pub struct Download {
+    /// Its bytes. Reading fails if they end early.
+    pub body: BodyReader<'static>,
+    /// Their number.
+    pub bytes: u64,
+    /// A value that differs for each version of the file.
+    pub mark: Option<HeaderValue>,
 }
 
 impl<T: DeserializeOwned> Reply<T> {
@@ -192,6 +204,22 @@ impl Client {
     fn prepare_stream<B>(&self, request: RequestBuilder<B>) -> RequestBuilder<B> {
         let config = self.prepare(request, None).config().timeout_recv_response(Some(ASK_TIMEOUT));
         config.timeout_per_read(self.timeout.or(Some(SILENCE_MAX))).build()
+    }
+
+    /// Requests a file, or its rest from a byte on.
+    pub fn download(&self, request: &Request<()>, from: Option<u64>) -> Result<Download, CliError> {
+        let mut get = self.prepare(self.agent.get(self.url(&request.target)), None);
+        if let Some(from) = from {
+            get = get.header("range", format!("bytes={from}-"));
+        }
+        let config = get.config().timeout_recv_response(Some(DOWNLOAD_SILENCE_MAX));
+        let get = config.timeout_per_read(Some(DOWNLOAD_SILENCE_MAX)).build();
+        let (head, body) = self.good(get.call())?.into_parts();
+        let bytes = head.headers.get("content-length").and_then(|bytes| bytes.to_str().ok());
+        let bytes = bytes.and_then(|bytes| bytes.parse().ok()).ok_or_else(|| {
+            CliError::new(Exit::Internal, "request failed", "the file has no length".into(), "")
+        })?;
+        Ok(Download { bytes, mark: head.headers.get("etag").cloned(), body: body.into_reader() })
     }
 
     /// Collects the events before the event `whole`. Stops earlier after an error, or when `wait` is over.

@@ -1,6 +1,7 @@
 //! Synced folders, with real daemons on loopback and real files. Each invariant in ARCHITECTURE.md has a module.
 
 mod applications;
+mod browsing;
 mod causality;
 mod commands;
 mod conflicts;
@@ -19,6 +20,7 @@ mod platforms;
 mod privacy;
 mod replicas;
 mod safety;
+mod selection;
 mod sharing;
 mod status;
 

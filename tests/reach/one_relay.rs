@@ -107,3 +107,32 @@ fn a_query_crosses_two_nats_with_and_without_a_relayed_connection() {
     assert!(desk.tell(&["query", "load", "--tag", "role"]).contains("idle"));
     assert!(!nas.stderr().contains("relayed link to"), "{}", nas.stderr());
 }
+
+#[test]
+#[ignore = "system: needs root, for network namespaces"]
+fn a_folder_is_listed_read_and_freed_through_a_relay() -> Result<(), String> {
+    let Some(mut internet) = Internet::new() else { return Ok(()) };
+    let open = internet.host(Place::Open);
+    let relay = open.machine.node("relay").start();
+    let seed = SocketAddr::new(open.public.into(), relay.addr.port());
+    let hosts = [(); 2].map(|()| internet.host(Place::RandomPorts));
+    let nas = hosts[0].machine.node("nas").joins(seed).start();
+    let lap = hosts[1].machine.node("lap").joins(seed).start();
+    let ticket = folder::add(&nas);
+    folder::save(&nas, "tram.jpg", LARGE);
+    lap.tell(&["folder", "join", &ticket, "shared", "--on-demand"]);
+    let has_met = || nas.json("folders")["folders"][0]["members"][0]["backlog"] == 0;
+    wait_or_say("they have met", has_met, || nas.tell(&["folders", "shared"]));
+    wait_or_say("the link is released", || relayed(&lap).is_empty(), || lap.stderr());
+
+    assert!(lap.tell(&["folder", "ls", "shared", "--find", "tram"]).contains("tram.jpg"));
+    assert_eq!(relayed(&lap), [nas.id.as_str()]);
+    assert_eq!(lap.tell(&["folder", "cat", "shared/tram.jpg"]), "tram.jpg".repeat(LARGE));
+    lap.tell(&["folder", "include", "shared/tram.jpg"]);
+    folder::receive(&lap, "tram.jpg", LARGE)?;
+    assert!(
+        lap.tell(&["folder", "exclude", "shared/tram.jpg", "--free"]).contains("confirmed by nas")
+    );
+    wait_or_say("the link is released again", || relayed(&lap).is_empty(), || lap.stderr());
+    Ok(())
+}

@@ -168,7 +168,7 @@ test("a large directory is paged and searched with a bounded number of elements"
   const first = (number) => `[data-entry="${nameOf(number)}"]:first-child`;
   await measure("dashboard", () => page.reload(), `[data-summary="${root}"]`);
   await measure("first page", () => page.click(`[data-summary="${root}"] a`), first(0));
-  assert.equal(await page.textContent("#browser .total"), `${total} items`);
+  assert.equal(await page.textContent("#browser .total"), `${total} files · 0 B`);
   await measure("next page", () => page.click("[name=next]"), first(100));
   await measure("search", () => page.fill("[name=folder-search]", nameOf(FILES - 1)), first(FILES - 1));
   await measure("versions", () => page.click("[data-entry] .versions"), "dialog .history li");

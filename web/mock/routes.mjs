@@ -66,7 +66,7 @@ export async function answer(world, method, path, asked, query) {
     if (path === "folders/leftovers") return [200, leftovers(world, query.get("folder"))];
     if (path === "folders/versions") return [200, { versions: [0, 1].map(version), more: false, unasked: [] }];
     if (path === "folders/log") return [200, { changes: world.folders.length ? CHANGES.filter(({ folder }) => (query.get("folder") ?? folder).endsWith(folder)) : [] }];
-    if (path === "folders/files") return files(query);
+    if (path === "folders/listing") return files(query);
     if (head === "folders") return [200, { folders: world.folders, offers: world.membership.offers }];
     if (head === "browse") return browse(query.get("path") ?? "/home/alice");
     if (head === "restart") return [200, { settings: SETTINGS.filter((row) => row.restart && row.chosen).map(({ key, title }) => ({ key, title })), unavailable: "it is a mock" }];
@@ -204,18 +204,21 @@ const CHANGES = [
 /** Every folder has a directory `2026` with 250 files, and `slow`, which answers late. */
 async function files(query) {
   const folder = query.get("folder");
-  const dir = query.get("dir") ?? "";
+  const dir = query.get("search") ? "2026" : (query.get("dir") ?? "");
   const names = { "": ["2026/", "slow/", "<b>budget.ods", `${"long".repeat(60)}.txt`], slow: ["late.txt"], 2026: Array.from({ length: 250 }, (_, n) => `IMG_${1000 + n}.jpg`) }[dir];
   if (!names) return [404, failure("not_found", `cannot list ${dir}`, "no such directory", "")];
   if (dir === "slow") await new Promise((wake) => setTimeout(wake, 300));
   const all = names.filter((name) => name.toLowerCase().includes((query.get("search") ?? "").toLowerCase()));
   const start = Number(query.get("after"));
-  const end = start + Number(query.get("limit"));
+  const end = start + Number(query.get("limit") ?? 200);
   const entries = all.slice(start, end).map((listed) => {
     const name = listed.replace("/", "");
-    return { name, path: [folder, dir, name].filter(Boolean).join("/"), kind: name === listed ? "file" : "directory", bytes: 2400, modified_ms: 1_800_000_000_000, conflict: false };
+    const relative = [dir, name].filter(Boolean).join("/");
+    const local = { here: "all", here_bytes: 2400, sync: "synced", holders: [], content: null, media_type: null };
+    return { relative, path: `${folder}/${relative}`, kind: name === listed ? "file" : "directory", bytes: 2400, files: 1, modified_ms: 1_800_000_000_000, conflict: false, ...local };
   });
-  return [200, { folder, dir, entries, total: all.length, next: end < all.length ? String(end) : null }];
+  const bytes = 2400 * all.length;
+  return [200, { folder, dir, entries, files: all.length, bytes, here_bytes: bytes, unasked: [], free_bytes: null, next: end < all.length ? String(end) : null }];
 }
 
 function version(number) {

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { attention, type Facts } from "../src/dashboard/attention";
+import { Choice } from "../src/folders/choice";
 import { deletedFiles } from "../src/folders/listing";
 import { pathIn, progressOf } from "../src/folders/words";
 import type { SentFile } from "../src/previews";
@@ -35,8 +36,8 @@ it("shows full progress only when nothing is pending", () => {
 it("lists a file as deleted only if it has not come back", () => {
   const versions = [["d/back", 0, false], ["d/back", 1, true], ["d/e/Gone", 1, true], ["d/e/Gone", 2, true]]
     .map(([path, number, deleted]) => ({ path, number, deleted, kind: "file" }) as PathVersion);
-  expect(deletedFiles(versions, "/f", "d", "gone").map(({ name, path }) => [name, path])).toEqual([["e/Gone", "/f/d/e/Gone"]]);
-  expect(deletedFiles(versions, "/f", "", "back")).toEqual([]);
+  expect(deletedFiles(versions, "/f", "gone").map(({ relative, path }) => [relative, path])).toEqual([["d/e/Gone", "/f/d/e/Gone"]]);
+  expect(deletedFiles(versions, "/f", "back")).toEqual([]);
 });
 
 it("keeps any path intact in an address, and leaves ~/ to the daemon", () => {
@@ -45,4 +46,15 @@ it("keeps any path intact in an address, and leaves ~/ to the daemon", () => {
   expect([view, [...query]]).toEqual(["folders", [["dir", dir]]]);
   expect(["", "#/", "#/messages"].map((hash) => routeOf(hash).view)).toEqual(["dashboard", "dashboard", "letters"]);
   expect(["~/notes/a", "~a"].map((typed) => pathIn("/f", typed))).toEqual(["~/notes/a", "/f/~a"]);
+});
+
+it("lets the deepest checkbox decide, and counts what will be downloaded", () => {
+  const choice = new Choice();
+  choice.set("a", false, 60);
+  choice.set("a/b", true, 20);
+  choice.set("a/b/c", false, 5);
+  expect([choice.has("ab"), choice.has("a/x"), choice.has("a/b/x"), choice.isMixed("a"), choice.bytes(100)]).toEqual([true, false, true, true, 55]);
+  expect(choice.request().select?.map(({ path }) => path)).toEqual(["a", "a/b", "a/b/c"]);
+  choice.set("", false, 0);
+  expect([choice.request(), choice.bytes(100)]).toEqual([{ on_demand: true, select: [] }, 0]);
 });

@@ -1,1 +1,1 @@
-"""The folder workloads that run between two network namespaces: home, lan, scale and idle."""
+"""The folder workloads that run between two network namespaces: home, lan, browse, scale and idle."""

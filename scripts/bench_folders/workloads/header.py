@@ -22,6 +22,8 @@ def header(args: Namespace) -> str:
         programs.append(f"kith {output(procs.NODE, '--version').splitlines()[0].partition(' ')[2]}")
     if "rsync" in args.only:
         programs.append(f"rsync {output('rsync', '--version').split()[2]}")
+    if "rclone" in args.only:
+        programs.append(output("rclone", "--version").splitlines()[0])
     if any(system.startswith("syncthing") for system in args.only):
         programs.append(f"Syncthing {syncthing_setup.version()}")
         rounds += f" (Syncthing: {args.syncthing_rounds})"

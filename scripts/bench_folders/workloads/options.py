@@ -13,10 +13,11 @@ from baseline import executable
 
 from .transfers import HOME, LAN
 
-SYSTEMS = ["kith", "rsync", "syncthing", "syncthing-always"]
+SYSTEMS = ["kith", "rsync", "rclone", "syncthing", "syncthing-always"]
 GROUPS = {
     "home": [f"home.{step.name}" for steps in HOME for step in steps],
     "lan": [f"lan.{step.name}" for steps in LAN for step in steps],
+    "browse": ["browse"],
     "scale": ["scale"],
     "idle": ["idle"],
 }
@@ -85,14 +86,19 @@ def resolve(parser: ArgumentParser, args: Namespace, systems: Collection[str], w
         args.what = [name for name in args.what if name not in WORKLOADS]
     if not any(name.startswith(("home.", "lan.")) for name in args.what):
         args.only = [system for system in args.only if system != "rsync"]
+    if "browse" not in args.what:
+        args.only = [system for system in args.only if system != "rclone"]
+    if args.what == ["browse"]:
+        args.only = [system for system in args.only if system in ("kith", "rclone")]
     if args.what == ["scale"] and not args.scale_syncthing:
         args.only = [system for system in args.only if system == "kith"]
     check_programs(args.only)
 
 
 def check_programs(systems: list[str]) -> None:
-    if "rsync" in systems and not shutil.which("rsync"):
-        sys.exit("bench: rsync is missing; install it, or leave it out with --only")
+    for program in ("rsync", "rclone"):
+        if program in systems and not shutil.which(program):
+            sys.exit(f"bench: {program} is missing; install it, or leave it out with --only")
     if any(system.startswith("syncthing") for system in systems):
         if not shutil.which("syncthing"):
             sys.exit(f"bench: Syncthing 2 is missing; {GET_SYNCTHING}")

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from . import pairs
+from .browse import Browser, KithOnDemand, Rclone, browse
 from .idle import idle
 from .inputs import Inputs
 from .line import Shape
@@ -85,6 +86,13 @@ def run_scale(report: Report, args: Namespace) -> None:
             scale(table, f"{column}, {count:,} files", pair, count, args.limit)
 
 
+def run_browse(report: Report, directory: Path, args: Namespace) -> None:
+    systems: dict[str, type[Browser]] = {"kith": KithOnDemand, "rclone": Rclone}
+    table = report.table(f"Files on the other side: {args.mbit} Mbit/s, round trip {args.rtt} ms.", "rclone")
+    for system in turns(args, systems):
+        browse(table, system, systems[system], directory, args)
+
+
 def run_idle(report: Report, directory: Path, args: Namespace) -> None:
     """One round, because the window is already an average."""
     systems: dict[str, type[Pair]] = {}
@@ -110,6 +118,8 @@ def run(report: Report, args: Namespace) -> None:
         inputs = Inputs(directory, args.tree, args.tree_files)
         for suite in suites:
             suite.run(report, inputs, args)
+        if "browse" in args.what:
+            run_browse(report, directory, args)
         if "scale" in args.what:
             run_scale(report, args)
         if "idle" in args.what:

@@ -8,6 +8,7 @@ use super::scans::Checkpoint;
 use super::write_ahead::WriteAhead;
 use super::{Folders, FoldersDriver};
 use crate::folders::FolderId;
+use crate::folders::browsing::DiskTask;
 use crate::folders::event::{Apply, Event, Reader, RowUpdate, Tidy};
 use crate::folders::history::Cursor;
 use crate::folders::index::FolderPath;
@@ -41,6 +42,8 @@ pub(super) struct Batch {
     pub trust: Option<u64>,
     /// Pages of the history, which are read once the rows before them are saved.
     pub pages: Vec<(Reader, FolderPath, Cursor)>,
+    /// Tasks for browsing, with their numbers. They begin then, too.
+    pub tasks: Vec<(u64, DiskTask)>,
     /// Records for replicas, which are appended once the rows before them are saved.
     pub appends: Vec<ReplicaJob>,
     /// The scans that wait for this batch.
@@ -136,12 +139,14 @@ impl Folders {
             self.apply_ahead(folder, urgent, ctx);
         }
         let pages = std::mem::take(&mut batch.pages);
+        let tasks = std::mem::take(&mut batch.tasks);
         let call = move |store: &FolderStore| batch.write(store, folder);
         self.ports.writer.lane(folder.0).run(ctx, call, move |actor, events, ctx| {
             // The disk works on the next batch while the core handles the results of this one.
             actor.write(folder, ctx);
             events.into_iter().for_each(|event| actor.handle_event(event, ctx));
             pages.into_iter().for_each(|page| actor.read_history(folder, page, ctx));
+            tasks.into_iter().for_each(|task| actor.run_disk_task(folder, task, ctx));
             if actor.store.save_error().is_some()
                 && !std::mem::replace(&mut actor.saving_again, true)
             {

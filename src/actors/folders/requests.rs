@@ -12,6 +12,7 @@ use super::super::messages::{
 use super::Folders;
 use super::commands::Caller;
 use crate::folders::event::Event;
+use crate::folders::filter::Selection;
 use crate::folders::status::LogEntry;
 use crate::folders::ticket::FolderTicket;
 use crate::folders::{FolderId, FolderKey};
@@ -62,7 +63,8 @@ impl Handler<AddFolder> for Folders {
     type Result = Later<FolderTicket>;
 
     fn handle(&mut self, message: AddFolder, ctx: &mut Context<Self>) -> Self::Result {
-        let AddFolder { path, ticket, receive_only, confirm_deletes, gitignore, create } = message;
+        let AddFolder { path, ticket, receive_only, confirm_deletes, gitignore, on_demand, create } =
+            message;
         let (caller, later) = Caller::new();
         let key = match &ticket {
             Some(ticket) => Ok(ticket.key),
@@ -80,6 +82,7 @@ impl Handler<AddFolder> for Folders {
                     receive_only,
                     confirm_deletes,
                     gitignore,
+                    selection: Selection { on_demand, ..Selection::default() },
                     create,
                 })
                 .map_err(refused)?;
@@ -124,6 +127,10 @@ impl Handler<LeaveFolder> for Folders {
             actor.handle_event(Event::Close(id), ctx);
             let mut batch = actor.batches.remove(&id).unwrap_or_default();
             actor.save(id, &mut batch, ctx);
+            for (number, _) in batch.tasks {
+                let result = Err("the folder was left".to_owned());
+                actor.handle_event(Event::DiskAnswered { number, result }, ctx);
+            }
             let hosted = actor.ports.hosted.clone();
             let call =
                 move |store: &FolderStore| store.remove(&id).map(|()| hosted.copies().remove(&id));
@@ -210,7 +217,7 @@ impl Handler<FoldersWanted> for Folders {
             if options.history_max_bytes > 0 {
                 row.history.max_bytes = options.history_max_bytes;
             }
-            let LeftOut { skipped, withheld } = self.store.left_out(&id);
+            let LeftOut { skipped, withheld, unselected } = self.store.left_out(&id);
             ShownFolder {
                 path: folder.root(),
                 ticket: self.ticket(&folder),
@@ -219,7 +226,8 @@ impl Handler<FoldersWanted> for Folders {
                 withheld,
                 confirm_deletes: options.confirm_deletes,
                 ignoring: self.store.ignoring(&id),
-                excluded: options.excluded.into_iter().collect(),
+                selection: options.selection,
+                unselected,
                 unsaved: self.store.save_error(),
                 shares: self.core.shares(&id),
                 name: folder.name,

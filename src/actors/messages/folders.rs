@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use actix::Message;
 
 use super::Refused;
-use crate::folders::filter::Ignoring;
+use crate::folders::filter::{Ignoring, Selection};
 use crate::folders::problem::FolderProblem;
 use crate::folders::restore::{RestoreOptions, RestoreReport, Versions};
 use crate::folders::sharing::{self, Grant, ShareCommand, ShareError, SharePlan, ShareRow};
@@ -33,6 +33,8 @@ pub struct AddFolder {
     pub confirm_deletes: bool,
     /// Whether `.gitignore` files apply, too.
     pub gitignore: bool,
+    /// Whether files are fetched only once they are included.
+    pub on_demand: bool,
     /// Whether a missing directory is created. If not, it is an error.
     pub create: bool,
 }
@@ -159,7 +161,7 @@ pub enum FolderAction {
     Move(PathBuf),
     /// Stop syncing the path on this machine. Its local files stay.
     Exclude,
-    /// Sync the path again, after `Exclude` or after it was withheld.
+    /// Sync the path, although it is excluded, withheld or on demand.
     Include,
     /// Delete stored versions from this machine's history, including protected ones. If `folder` is a path in a folder,
     /// only versions at or below that path are deleted.
@@ -220,8 +222,10 @@ pub struct ShownFolder {
     pub confirm_deletes: bool,
     /// What is ignored besides the rules of `.kithignore`.
     pub ignoring: Ignoring,
-    /// Paths that the user has excluded on this machine.
-    pub excluded: Vec<String>,
+    /// What the user keeps on this machine.
+    pub selection: Selection,
+    /// Some of the files that were saved at excluded paths.
+    pub unselected: Vec<String>,
     /// Paths that stay private because they were ignored or excluded here before; at most 100.
     pub withheld: Vec<String>,
     /// Why the index cannot be saved, if it cannot.

@@ -16,7 +16,7 @@ use actix_web::http::header::{
     ETAG, ExtendedValue, HeaderMap, IF_RANGE, RANGE,
 };
 use actix_web::http::{Method, StatusCode};
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, HttpResponse, HttpResponseBuilder, web};
 use bytes::Bytes;
 use futures_util::{Stream, stream};
 use serde::{Deserialize, Serialize};
@@ -27,6 +27,7 @@ use crate::api::common::answers::{Answer, answer, ask, on_disk};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::{Code, Failure};
 use crate::api::common::local_path::absolute;
+use crate::api::folders::content::CONTENT;
 use crate::api::http::access::only;
 use crate::api::operation::operations;
 use crate::api::ui::sessions::{fits, random_text};
@@ -61,7 +62,7 @@ struct SaveLink {
 }
 
 impl SaveLinks {
-    fn make(&self, path: PathBuf, now: Instant) -> Result<String, Failure> {
+    pub(in crate::api) fn make(&self, path: PathBuf, now: Instant) -> Result<String, Failure> {
         let key = random_text()?;
         let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
         if links.len() >= LINKS_MAX {
@@ -72,7 +73,7 @@ impl SaveLinks {
     }
 
     /// The file of a link. Renews the link's lifetime.
-    fn find(&self, key: &str, now: Instant) -> Option<PathBuf> {
+    pub(in crate::api) fn find(&self, key: &str, now: Instant) -> Option<PathBuf> {
         let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
         links.retain(|link| now.duration_since(link.used) < LINK_LIFE);
         let at = links.iter().position(|link| fits(&link.key, key).into())?;
@@ -84,8 +85,9 @@ impl SaveLinks {
 }
 
 /// Whether a request downloads from a link. The browser sends no page key with such a request.
-pub(in crate::api) fn follows_link(method: &Method, path: &str) -> bool {
-    method == Method::GET && path.starts_with(LINKS)
+pub(in crate::api) fn follows_link(method: &Method, path: &str, query: &str) -> bool {
+    let has_key = || query.split('&').any(|pair| pair.starts_with("key="));
+    method == Method::GET && (path.starts_with(LINKS) || path == CONTENT && has_key())
 }
 
 operations! {
@@ -173,8 +175,21 @@ async fn saved(
     let opened = on_disk(move || local_files::open(&opened)).await;
     let shown = path.display().to_string();
     let (file, bytes, mark) = opened.map_err(|error| cannot_read(&shown, &error))?;
+    let (mut answer, part) = ranged(request.headers(), &mark, bytes)?;
+    let name = path.file_name().unwrap_or_default().as_encoded_bytes().to_vec();
+    answer.insert_header(disposition(DispositionType::Attachment, name));
+    answer.content_type("application/octet-stream");
+    Ok(answer.body(SizedStream::new(part.end - part.start, read(file.into(), part))))
+}
+
+/// The head of the answer with a file, and the range to send. `mark` changes with the file's content.
+pub(in crate::api) fn ranged(
+    headers: &HeaderMap,
+    mark: &str,
+    bytes: u64,
+) -> Result<(HttpResponseBuilder, Range<u64>), Failure> {
     let mark = format!("\"{mark}\"");
-    let Ok(part) = wanted_part(request.headers(), &mark, bytes) else {
+    let Ok(part) = wanted_part(headers, &mark, bytes) else {
         let why = format!("the file has {bytes} bytes");
         let status = StatusCode::RANGE_NOT_SATISFIABLE;
         return Err(Failure::new(
@@ -191,12 +206,7 @@ async fn saved(
         answer.insert_header((CONTENT_RANGE, format!("bytes {start}-{}/{bytes}", end - 1)));
     }
     answer.insert_header((ACCEPT_RANGES, "bytes")).insert_header((ETAG, mark));
-    let name = path.file_name().unwrap_or_default();
-    answer
-        .insert_header(attachment(name.as_encoded_bytes().to_vec()))
-        .content_type("application/octet-stream");
-    let part = part.unwrap_or(0..bytes);
-    Ok(answer.body(SizedStream::new(part.end - part.start, read(file.into(), part))))
+    Ok((answer, part.unwrap_or(0..bytes)))
 }
 
 /// Answers with a directory as a zip archive.
@@ -226,18 +236,20 @@ async fn saved_directory(links: &SaveLinks, path: PathBuf) -> Result<HttpRespons
         }
     });
     let mut answer = HttpResponse::Ok();
-    answer.insert_header(attachment(name)).content_type("application/zip");
+    answer
+        .insert_header(disposition(DispositionType::Attachment, name))
+        .content_type("application/zip");
     Ok(answer.body(SizedStream::new(bytes, chunks)))
 }
 
-/// The header that makes the browser save the file under this name instead of showing it.
-fn attachment(name: Vec<u8>) -> ContentDisposition {
+/// The header that says whether the browser shows a file or saves it, and under which name.
+pub(in crate::api) fn disposition(
+    disposition: DispositionType,
+    name: Vec<u8>,
+) -> ContentDisposition {
     let name =
         ExtendedValue { charset: Charset::Ext("UTF-8".into()), language_tag: None, value: name };
-    ContentDisposition {
-        disposition: DispositionType::Attachment,
-        parameters: vec![DispositionParam::FilenameExt(name)],
-    }
+    ContentDisposition { disposition, parameters: vec![DispositionParam::FilenameExt(name)] }
 }
 
 /// The part that a request asks for; `None` means the whole file. A range for another version of the file is ignored,
@@ -252,7 +264,7 @@ fn wanted_part(
 }
 
 /// Reads a part of a file. The connection ends if the file becomes shorter meanwhile.
-fn read(file: File, part: Range<u64>) -> impl Stream<Item = io::Result<Bytes>> {
+pub(in crate::api) fn read(file: File, part: Range<u64>) -> impl Stream<Item = io::Result<Bytes>> {
     stream::unfold((Arc::new(file), part), |(file, Range { start, end })| async move {
         if start >= end {
             return None;

@@ -32,7 +32,9 @@ operations! {
     /// Moves a folder's directory, or uses the copy that is already at the new path
     move_folder: post "/api/v1/folders/move" (AskMoveFolder) -> FolderResult, patient;
         [tag = "files"] 200 "done", 409 "the request was refused";
-    /// Syncs an excluded or withheld path again
+    /// Syncs a path that is excluded, withheld or on demand
+    ///
+    /// The path may be below an excluded one. The folder itself ends all exclusions, and syncing on demand.
     include_folder: post "/api/v1/folders/include" (AskFolderPath) -> FolderResult, patient;
         [tag = "files"] 200 "done", 409 "the request was refused";
     /// Deletes stored versions from this machine's history, irreversibly
@@ -74,7 +76,7 @@ pub struct AskMoveFolder {
     pub to: String,
 }
 
-/// Body of `POST folders/exclude` and `POST folders/include`.
+/// Body of `POST folders/include`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AskFolderPath {

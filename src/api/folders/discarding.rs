@@ -5,7 +5,8 @@ use actix_web::web;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::control::{AskFolderPath, FolderResult, act};
+use super::control::{FolderResult, act};
+use super::freeing::{Freed, free};
 use super::list::described;
 use super::{Folder, FolderMember, LocalChange, PathAction, current, find, quantity};
 use crate::actors::messages::{FolderAction, FoldersWanted, ShownFolder};
@@ -27,8 +28,8 @@ operations! {
         409 "the request was refused";
     /// Stops syncing a path on this machine
     ///
-    /// Its local files stay, and deleting them no longer affects other members.
-    exclude_folder: post "/api/v1/folders/exclude" (AskFolderPath) -> Excluded, patient;
+    /// Deleting its local files no longer affects other members. They stay, unless `free` is set.
+    exclude_folder: post "/api/v1/folders/exclude" (AskExclude) -> Excluded, patient;
         [tag = "files"] 200 "who else has the files", 409 "the request was refused";
 }
 
@@ -60,6 +61,17 @@ pub struct Reverted {
     pub changes: Vec<LocalChange>,
 }
 
+/// Body of `POST folders/exclude`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskExclude {
+    /// The absolute path of a file or directory in a folder.
+    pub path: String,
+    /// Whether to remove the unchanged local files that another member then finds on its disk.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub free: bool,
+}
+
 /// Response to `POST folders/exclude`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Excluded {
@@ -70,6 +82,9 @@ pub struct Excluded {
     /// is none, the local files may be the only copy.
     #[serde(default)]
     pub copies: Vec<FolderMember>,
+    /// With `free`, what was removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub freed: Option<Freed>,
 }
 
 async fn revert_folder(
@@ -113,7 +128,7 @@ fn unseen(changes: &[LocalChange], shown: &[LocalChange]) -> Vec<String> {
 
 async fn exclude_folder(
     context: web::Data<ApiContext>,
-    body: web::Json<AskFolderPath>,
+    body: web::Json<AskExclude>,
 ) -> Answer<Excluded> {
     let path = absolute(&body.path)?;
     let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
@@ -129,8 +144,9 @@ async fn exclude_folder(
     let before = before.filter(|shown| !is_stuck(&shown.row, &done.inside));
     let before = before.map(|shown| described(shown, &context.view()));
     let copies = before.map(|folder| copies(&folder, &done.inside)).unwrap_or_default();
-    let result = done.into();
-    answer(Excluded { result, copies })
+    let path = absolute(&body.path)?;
+    let freed = if body.free { Some(free(&context, path).await?) } else { None };
+    answer(Excluded { result: done.into(), copies, freed })
 }
 
 /// Scans the folder that a text names. Returns its status; none if it cannot be scanned.

@@ -6,6 +6,7 @@ use actix_web::web;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use super::content::{content_id, media_type};
 use super::list::labelled;
 use super::{FolderMember, PathAction};
 use crate::actors::messages::{
@@ -171,6 +172,12 @@ pub struct PathVersion {
     pub here: bool,
     /// Connected members that have its content.
     pub holders: Vec<FolderMember>,
+    /// The id of a file's content, for `GET folders/content`.
+    #[serde(default)]
+    pub content: Option<String>,
+    /// The media type of a file that a browser may show inline.
+    #[serde(default)]
+    pub media_type: Option<String>,
 }
 
 /// Response to `GET folders/versions`.
@@ -354,6 +361,8 @@ fn members(ids: &[NodeId], view: &View) -> Vec<FolderMember> {
 fn path_version(version: FileVersion, view: &View) -> PathVersion {
     PathVersion {
         holders: version.holders.iter().map(|holder| labelled(holder.device(), view)).collect(),
+        content: version.kind.content().map(content_id),
+        media_type: version.kind.content().and(media_type(&version.path)).map(str::to_owned),
         path: version.path,
         number: version.number,
         kind: match version.kind {

@@ -251,6 +251,8 @@ pub(super) fn as_offer(ShownReplica { row, .. }: &ShownReplica, view: &View) -> 
         read_only: false,
         upgrade: false,
         encrypted: true,
+        size: None,
+        free_bytes: None,
     }
 }
 

@@ -101,7 +101,10 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
         confirm_deletes: shown.confirm_deletes,
         gitignore: shown.ignoring.gitignore,
         ignore_litter: shown.ignoring.litter,
-        excluded: shown.excluded,
+        excluded: shown.selection.excluded.into_iter().collect(),
+        included: shown.selection.included.into_iter().collect(),
+        on_demand: shown.selection.on_demand,
+        unselected: shown.unselected,
         withheld: shown.withheld,
         unsaved: shown.unsaved,
         restriction: match row.role {

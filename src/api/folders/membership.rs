@@ -44,6 +44,9 @@ pub struct AskFolder {
     /// Whether `.gitignore` files apply, too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub gitignore: bool,
+    /// Whether only the included paths, and the files that are on this disk, are synced.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub on_demand: bool,
     /// Whether a missing directory is created; true by default. If false, a missing directory is an error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub create: Option<bool>,
@@ -78,7 +81,7 @@ async fn add_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskFolder>,
 ) -> Answer<AddedFolder> {
-    let AskFolder { path, ticket, receive_only, confirm_deletes, gitignore, create } =
+    let AskFolder { path, ticket, receive_only, confirm_deletes, gitignore, on_demand, create } =
         body.into_inner();
     let message = AddFolder {
         ticket: ticket.as_deref().map(parse_ticket).transpose()?,
@@ -86,6 +89,7 @@ async fn add_folder(
         receive_only,
         confirm_deletes,
         gitignore,
+        on_demand,
         create: create.unwrap_or(true),
     };
     let added = ask_patiently(&context, "folders", &context.services.add_folder, message).await?;

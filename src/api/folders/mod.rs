@@ -1,20 +1,24 @@
 //! The routes and shapes of synced folders.
 
 pub(super) mod conflicts;
+pub(super) mod content;
 pub(super) mod control;
 pub(super) mod discarding;
 pub(super) mod files;
+mod freeing;
 mod git;
 pub(super) mod history;
 pub(super) mod hosting;
 pub(super) mod leftovers;
 pub(super) mod list;
+pub(super) mod listing;
 mod lookup;
 pub(super) mod membership;
 mod merge;
 mod notices;
 pub(super) mod offers;
 mod progress;
+mod reader;
 pub(super) mod replicas;
 pub(super) mod roster;
 mod shapes;
@@ -26,13 +30,15 @@ pub use conflicts::{AskResolve, ConflictSides, Keep, Resolved};
 pub use control::{
     AskAboutFolder, AskFolderOptions, AskFolderPath, AskMoveFolder, AskRescan, FolderResult,
 };
-pub use discarding::{AskRevert, Excluded, Reverted};
+pub use discarding::{AskExclude, AskRevert, Excluded, Reverted};
 pub use files::{FolderEntry, FolderEntryKind, FolderFiles};
+pub use freeing::{Freed, KeptFile, SingleCopy};
 pub use history::{
     AskRestore, CLOCK_SLACK_MS, FolderChange, FolderLog, FolderVersions, LOG_LIMIT_MAX,
     PathVersion, RestoreFailure, Restored, VersionKind,
 };
 pub(super) use list::{current, described};
+pub use listing::{FolderListing, Here, ListedEntry, SyncRule, UnaskedMember};
 pub use lookup::{FolderLookupError, find};
 pub use membership::{AddedFolder, AskFolder, AskLeaveFolder, LeftFolder};
 pub use notices::{FixAction, FolderFix, FolderNotice, NoticeKind, restore_command};
@@ -43,7 +49,7 @@ pub use hosting::{
     AskHostedPolicy, AskLeaveHosted, AskPurgeHosted, HostedReplica, InheritedFolder,
 };
 pub use offers::{
-    AcceptedFolder, AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, FolderOffer,
+    AcceptedFolder, AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, FolderOffer, OfferedSize,
 };
 pub use replicas::{
     AskReplicas, ReplicaAction, ReplicaDetails, ReplicaResult, ReplicaResults, ReplicaVerified,

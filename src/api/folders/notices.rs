@@ -475,6 +475,17 @@ fn coverage(folder: &Folder, problems: &[FolderProblem], all: &mut Vec<FolderNot
         let fixes = includes(folder, &folder.excluded, "sync");
         all.push(FolderNotice::info(NoticeKind::Excluded, text, fixes));
     }
+    // A path that is itself excluded is named above.
+    let mut saved = folder.unselected.clone();
+    saved.retain(|path| !folder.excluded.contains(path));
+    if !saved.is_empty() {
+        let text = format!("saved in an excluded directory, and not synced: {}", first_few(&saved));
+        all.push(FolderNotice::info(NoticeKind::Excluded, text, includes(folder, &saved, "sync")));
+    }
+    if folder.on_demand {
+        let text = "on demand: only included paths and the files on this disk are synced".into();
+        all.push(FolderNotice::info(NoticeKind::Excluded, text, Vec::new()));
+    }
 }
 
 /// Who has yet to accept a folder; none if no offer is open.

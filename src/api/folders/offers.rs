@@ -11,16 +11,19 @@ use utoipa::ToSchema;
 use super::FolderMember;
 use super::hosting;
 use super::list::labelled;
+use super::listing::relative;
 use crate::actors::messages::{
     AcceptFolder, ChangeSharing, FolderOffersWanted, Refused, ShownReplica,
 };
-use crate::api::common::answers::{Answer, answer, ask, ask_patiently};
+use crate::api::common::answers::{Answer, answer, ask, ask_patiently, on_disk};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::{Code, Failure};
-use crate::api::common::local_path::absolute;
+use crate::api::common::local_path::{absolute, home};
 use crate::api::operation::operations;
 use crate::folders::FolderId;
+use crate::folders::filter::Selection;
 use crate::folders::sharing::{ShareCommand, directory_name};
+use crate::os::space::Space;
 use crate::store::folders::{AcceptMode, Destination};
 use crate::store::replicas::HostChange;
 use crate::text::program::KITH;
@@ -60,6 +63,23 @@ pub struct FolderOffer {
     /// Whether this node would be an encrypted replica, which cannot read the folder.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub encrypted: bool,
+    /// The size of the folder; missing until a sender that is new enough has told it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub size: Option<OfferedSize>,
+    /// The space that is usable in the daemon's home directory; missing if that is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub free_bytes: Option<u64>,
+}
+
+/// The size of an offered folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct OfferedSize {
+    /// Number of files.
+    pub files: u64,
+    /// Their size.
+    pub bytes: u64,
+    /// Whether that is all. If not, the sender has only a part, or is still reading the folder.
+    pub whole: bool,
 }
 
 /// Body of `POST folders/accept`.
@@ -89,6 +109,22 @@ pub struct AskAccept {
     /// Whether `.gitignore` files apply, too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub gitignore: bool,
+    /// Whether only the included paths, and the files that are on this disk, are synced.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub on_demand: bool,
+    /// Paths to exclude or include from the start, relative to the folder. Each overrules those before it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub select: Vec<SelectedPath>,
+}
+
+/// A path that is included or excluded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SelectedPath {
+    /// The path, relative to the folder.
+    pub path: String,
+    /// Whether it is synced.
+    pub include: bool,
 }
 
 /// Body of `POST folders/accept-all`.
@@ -104,6 +140,9 @@ pub struct AskAcceptAll {
     /// Whether `.gitignore` files apply, too.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub gitignore: bool,
+    /// Whether only the included paths, and the files that are on this disk, are synced.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub on_demand: bool,
 }
 
 /// Body of `POST folders/decline`.
@@ -149,7 +188,8 @@ async fn accept_folder(
         offers = replica_offers(&context, |_| true).await?;
     }
     let (folder, offer) = find(offers, &body.offer)?;
-    let mode = AcceptMode { receive_only: body.receive_only, gitignore: body.gitignore };
+    let selection = selection(body.on_demand, &body.select)?;
+    let mode = AcceptMode { receive_only: body.receive_only, gitignore: body.gitignore, selection };
     let policy = (body.keep_s, body.max_bytes);
     if offer.encrypted && (body.merge || mode != AcceptMode::default()) {
         return Err(Failure::usage(
@@ -176,11 +216,13 @@ async fn accept_all_folders(
     body: web::Json<AskAcceptAll>,
 ) -> Answer<AcceptedFolders> {
     let to = Destination::Below(parent(body.parent.as_deref())?);
-    let mode = AcceptMode { receive_only: body.receive_only, gitignore: body.gitignore };
+    let selection = selection(body.on_demand, &[])?;
+    let mode = AcceptMode { receive_only: body.receive_only, gitignore: body.gitignore, selection };
     let mut folders = Vec::new();
     for (folder, offer) in with_ids(&context).await? {
         folders.push(
-            match accept(&context, (folder, &offer), to.clone(), mode, (None, None)).await? {
+            match accept(&context, (folder, &offer), to.clone(), mode.clone(), (None, None)).await?
+            {
                 Ok(path) => AcceptedFolder { offer, path: Some(path), error: None },
                 Err(refused) => AcceptedFolder { offer, path: None, error: Some(refused.why) },
             },
@@ -229,6 +271,31 @@ async fn accept(
     Ok(path.map(|path| path.display().to_string()))
 }
 
+fn selection(on_demand: bool, paths: &[SelectedPath]) -> Result<Selection, Failure> {
+    let mut selection = Selection { on_demand, ..Selection::default() };
+    for SelectedPath { path, include } in paths {
+        match relative(path)? {
+            "" => return Err(Failure::usage("a selected path is empty", "use on_demand instead")),
+            path if *include => selection.include(path),
+            path => selection.exclude(path),
+        }
+    }
+    Ok(selection)
+}
+
+/// The space that a folder at a path could use; none if that is unknown.
+pub(super) async fn usable_at(path: PathBuf) -> Option<u64> {
+    let space =
+        on_disk(move || Space::at(path.ancestors().find(|up| up.exists()).unwrap_or(&path)));
+    let space = space.await.inspect_err(|error| log::debug!("the free space is unknown: {error}"));
+    space.ok().filter(|space| space.size.is_some()).map(|space| space.usable())
+}
+
+/// The folder of the offer that a text names.
+pub(super) async fn id_of(context: &ApiContext, text: &str) -> Result<FolderId, Failure> {
+    Ok(find(with_ids(context).await?, text)?.0)
+}
+
 fn parent(text: Option<&str>) -> Result<PathBuf, Failure> {
     absolute(text.unwrap_or("~"))
 }
@@ -240,6 +307,10 @@ pub(super) async fn offers(context: &ApiContext) -> Result<Vec<FolderOffer>, Fai
 
 async fn with_ids(context: &ApiContext) -> Result<Vec<(FolderId, FolderOffer)>, Failure> {
     let rows = ask("folders", &context.services.folder_offers, FolderOffersWanted).await?;
+    let free_bytes = match home().filter(|_| !rows.is_empty()) {
+        Some(home) => usable_at(home).await,
+        None => None,
+    };
     let view = context.view();
     let offers = rows.iter().map(|row| {
         let id = row.offer.key.id();
@@ -250,6 +321,12 @@ async fn with_ids(context: &ApiContext) -> Result<Vec<(FolderId, FolderOffer)>, 
             read_only: !row.offer.key.writes(),
             upgrade: row.upgrade,
             encrypted: false,
+            size: row.size.map(|size| OfferedSize {
+                files: size.files,
+                bytes: size.bytes,
+                whole: size.is_whole,
+            }),
+            free_bytes,
         };
         (id, offer)
     });

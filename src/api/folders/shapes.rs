@@ -175,6 +175,15 @@ pub struct Folder {
     /// Paths that are excluded on this machine.
     #[serde(default)]
     pub excluded: Vec<String>,
+    /// Paths that are synced although they are below an excluded one, or the folder is on demand.
+    #[serde(default)]
+    pub included: Vec<String>,
+    /// Whether only the included paths, and the files that are on this disk, are synced.
+    #[serde(default)]
+    pub on_demand: bool,
+    /// Some of the files that were saved at excluded paths, and are therefore not synced.
+    #[serde(default)]
+    pub unselected: Vec<String>,
     /// Paths that stay private because they were ignored or excluded here before; at most 100.
     #[serde(default)]
     pub withheld: Vec<String>,

@@ -138,7 +138,7 @@ fn admit_here(
 
 /// The cookie of the request's session, if it has a valid one.
 fn session(context: &ApiContext, req: &ServiceRequest) -> Option<String> {
-    let page = if save::follows_link(req.method(), req.path()) {
+    let page = if save::follows_link(req.method(), req.path(), req.query_string()) {
         None
     } else {
         Some(only(req.headers(), PAGE_HEADER)?)

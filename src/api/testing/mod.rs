@@ -15,6 +15,7 @@ use crate::actors::messages::*;
 use crate::alarms::Alarms;
 use crate::api::health::{HealthState, Problem};
 use crate::api::members::join_info::JoinInfo;
+use crate::folders::browsing::listing::{Lister, Page, Shape, merge};
 use crate::folders::replica::status::{ReplicaCommand, VerifyReport};
 use crate::folders::restore::{RestoreOptions, RestoreReport, Versions};
 use crate::folders::sharing::SharePlan;
@@ -318,6 +319,21 @@ answers!(
     |fake, m| format!("conflict {}", m.path.display()),
     fake.result(samples::conflict())
 );
+answers!(ListFolder, |fake, m| format!("list {:?} {:?}", m.scope, m.query), {
+    let mut lister = Lister::new(&m.query);
+    lister.add("todo.txt", Shape::File(Some([3; 32])), 9, 0);
+    let listing =
+        merge(&m.query, Page::default(), vec![(samples::id(2), lister.finish())], |_| false);
+    let (root, path) = (Some("/srv/notes".into()), m.query.path.to_string());
+    let (filter, silent) = Default::default();
+    fake.result(FolderListing { root, path, listing, filter, silent })
+});
+answers!(FindPath, |fake, m| format!("find {}", m.0.display()), {
+    let (folder, root) = (samples::folder_ticket().key.id(), "/srv/notes".into());
+    fake.result(FoundPath { folder, root, path: "todo.txt".into(), is_excluded: false })
+});
+answers!(ReadPart, |fake, m| format!("read {:?}", m.wanted.part), fake.result(PartRead::default()));
+answers!(FreePath, |fake, m| format!("free {}", m.0.display()), fake.result(Default::default()));
 answers!(ResolveConflict, |fake, m| format!("resolve {:?}", m.resolution), fake.result(()));
 answers!(FoldersWanted, |fake, _m| "folders".into(), fake.folders.lock().unwrap().clone());
 answers!(PlanSharing, |fake, m| format!("plan {} {:?}", m.folder, m.grant), {
@@ -428,6 +444,10 @@ pub fn services(fake: &Fake) -> Services {
         hosted: addr.clone().recipient(),
         change_hosting: addr.clone().recipient(),
         folder_versions: addr.clone().recipient(),
+        list_folder: addr.clone().recipient(),
+        find_path: addr.clone().recipient(),
+        read_part: addr.clone().recipient(),
+        free_path: addr.clone().recipient(),
         folder_log: addr.clone().recipient(),
         leftovers: addr.clone().recipient(),
         config: addr.clone().recipient(),

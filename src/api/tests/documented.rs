@@ -99,8 +99,8 @@ fn example(path: &str) -> String {
         "/api/v1/folders/leftovers" | "/api/v1/folders/members" => {
             format!("{path}?folder=/srv/notes")
         }
-        "/api/v1/folders/files" => format!("{path}?folder=notes"),
-        "/api/v1/folders/versions" | "/api/v1/folders/conflict" => {
+        "/api/v1/folders/files" | "/api/v1/folders/listing" => format!("{path}?folder=notes"),
+        "/api/v1/folders/versions" | "/api/v1/folders/conflict" | "/api/v1/folders/content" => {
             format!("{path}?path=/srv/notes")
         }
         _ => path.replace("{upload}", "1").replace("{key}", "a"),
@@ -224,6 +224,7 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/forget", json!({"file": "disc.iso"})),
         ("/api/v1/folders", json!({"path": "/srv/notes"})),
         ("/api/v1/folders/leave", json!({"folder": "notes"})),
+        ("/api/v1/folders/key", json!({"folder": "notes"})),
         ("/api/v1/folders/restore", json!({"path": "/srv/notes/todo.txt"})),
         ("/api/v1/folders/resolve", json!({"path": "/srv/notes/todo.txt", "keep": "copy"})),
         ("/api/v1/folders/share", json!({"folder": "notes", "with": ["bob"]})),
@@ -261,6 +262,7 @@ fn bodies() -> BTreeMap<&'static str, Value> {
 /// file or the result of an earlier request, and are tested in `local_files`.
 const NEED_MORE: &[&str] = &[
     "/api/v1/events",
+    "/api/v1/folders/content",
     "/api/v1/hooks/events",
     "/api/v1/save",
     "/api/v1/saved/{key}",

@@ -14,7 +14,7 @@ use crate::api::common::failure::{Code, Failure};
 
 /// The content security policy: only resources of this server.
 pub(in crate::api) const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \
-                      font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; \
+                      media-src 'self'; font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; \
                       frame-ancestors 'none'";
 /// The cache policy of built files, whose names change with their content.
 const FOR_EVER: &str = "public, max-age=31536000, immutable";

@@ -12,7 +12,7 @@ use crate::text::amount::{self, AmountError};
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub enum FolderVerb {
     /// List synced folders and offers
-    #[command(visible_alias = "status", alias = "ls")]
+    #[command(visible_alias = "status")]
     List {
         /// Show one folder in detail, by name or path
         #[arg(value_name = "NAME")]
@@ -20,6 +20,16 @@ pub enum FolderVerb {
         /// Output options.
         #[command(flatten)]
         show: super::ShowLive,
+    },
+    /// List or search the files of a folder, also those that only other devices have
+    Ls(ListArgs),
+    /// Print a file, from this device or from another one that has it
+    Cat {
+        /// A file in a folder; it need not be on this device
+        path: PathBuf,
+        /// Print this version, as numbered by folder versions
+        #[arg(long, value_name = "N")]
+        version: Option<u32>,
     },
     /// Start syncing an existing directory
     Add {
@@ -156,10 +166,17 @@ pub enum FolderVerb {
         /// The new directory
         dir: PathBuf,
     },
-    /// Stop syncing a path on this device; its local files stay
-    Exclude(OnePath),
-    /// Sync an excluded or withheld path again
-    Include(OnePath),
+    /// Stop syncing paths on this device; their local files stay, unless --free is given
+    Exclude {
+        /// The paths.
+        #[command(flatten)]
+        paths: SomePaths,
+        /// Remove the unchanged local files that another device confirms to have on its disk
+        #[arg(long)]
+        free: bool,
+    },
+    /// Sync paths that are excluded, withheld or on demand
+    Include(SomePaths),
     /// Delete stored versions from this device's history; this cannot be undone
     Purge {
         /// On an encrypted replica: delete the replaced versions that arrived after this time
@@ -225,7 +242,7 @@ pub struct FolderOptions {
 }
 
 /// Options of `folder add` and `folder join`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Args)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
 pub struct FolderMode {
     /// Do not publish changes made here
     #[arg(long)]
@@ -236,6 +253,9 @@ pub struct FolderMode {
     /// Also ignore what .gitignore files name, on this device only
     #[arg(long)]
     pub gitignore: bool,
+    /// Download nothing until it is included; files that are saved here are synced
+    #[arg(long)]
+    pub on_demand: bool,
 }
 
 /// The arguments of a command that acts on a folder.
@@ -249,14 +269,53 @@ pub struct OneFolder {
     pub json: bool,
 }
 
-/// The arguments of a command that acts on a path in a folder.
+/// The arguments of a command that acts on paths in folders.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
-pub struct OnePath {
-    /// A file or directory in a folder
-    pub path: PathBuf,
-    /// Print JSON
+pub struct SomePaths {
+    /// Files or directories in a folder
+    #[arg(value_name = "PATH", required = true)]
+    pub paths: Vec<PathBuf>,
+    /// Print JSON (one object for each path)
     #[arg(long)]
     pub json: bool,
+}
+
+/// The arguments of `folder ls`.
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+pub struct ListArgs {
+    /// A path in a folder, or in an offer: NAME/DIR. A folder's name alone shows its status
+    pub path: Option<String>,
+    /// List the files and directories at any depth whose names contain this text, in any case
+    #[arg(long, value_name = "TEXT", requires = "path", conflicts_with = "watch")]
+    pub find: Option<String>,
+    /// The order of the files
+    #[arg(long, value_name = "ORDER", requires = "path", conflicts_with = "watch")]
+    pub sort: Option<ListOrder>,
+    /// Output options.
+    #[command(flatten)]
+    pub show: super::ShowLive,
+}
+
+/// The order of the files in `folder ls`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum ListOrder {
+    /// By name
+    Name,
+    /// The largest first
+    Largest,
+    /// The newest first
+    Newest,
+}
+
+impl ListOrder {
+    /// Its name in the API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            ListOrder::Name => "name",
+            ListOrder::Largest => "largest",
+            ListOrder::Newest => "newest",
+        }
+    }
 }
 
 /// The arguments of `folder share` and `folder unshare`.
@@ -299,6 +358,9 @@ pub struct AcceptArgs {
     /// Also ignore what .gitignore files name, on this device only
     #[arg(long)]
     pub gitignore: bool,
+    /// Download nothing until it is included; files that are saved here are synced
+    #[arg(long)]
+    pub on_demand: bool,
     /// Print JSON
     #[arg(long)]
     pub json: bool,

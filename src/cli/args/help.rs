@@ -172,6 +172,7 @@ Examples:
   kith folder add ~/notes
   kith folder share notes --with desk,nas
   kith folder accept notes ~/notes
+  kith folder ls ~/photos --find tram
   kith folder share notes --with vps --encrypted
   kith folder resolve ~/notes/todo.txt --keep copy
   kith folder restore ~/notes --at '2h ago' --dry-run";

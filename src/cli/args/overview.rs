@@ -25,13 +25,14 @@ const ALL: [Group; 10] = [
     ("Diagnosis", "doctor mute unmute logs ping path why version man"),
 ];
 
-const FOLDER: [Group; 6] = [
+const FOLDER: [Group; 7] = [
     ("Sync", "add share accept list wait leave"),
+    ("Keep only a part here", "ls cat include exclude"),
     ("Conflicts and history", "conflicts resolve log versions restore purge"),
     ("Access", "members unshare decline ticket join"),
     ("Held changes and alerts", "confirm revert dismiss"),
     ("Encrypted replicas", "verify rekey recover rejoin"),
-    ("Control", "pause resume rescan move exclude include set"),
+    ("Control", "pause resume rescan move set"),
 ];
 
 const RUN_FLAGS: &str =

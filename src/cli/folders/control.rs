@@ -1,4 +1,4 @@
-//! The commands that act on a folder: pause, rescan, confirm, move, exclude, purge and others.
+//! The commands that act on a folder: pause, rescan, confirm, move, purge and others.
 
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
@@ -8,13 +8,13 @@ use super::membership::MARKER;
 use super::naming::{SANDBOXED, absolute, around, is_missing, name_or_path, whole};
 use super::replicas;
 use crate::api::folders::{
-    AskAboutFolder, AskFolderOptions, AskFolderPath, AskMoveFolder, AskRescan, AskRevert, Folder,
-    FolderResult, PathAction, quantity,
+    AskAboutFolder, AskFolderOptions, AskMoveFolder, AskRescan, AskRevert, Folder, FolderResult,
+    PathAction, quantity,
 };
 use crate::api::op;
 use crate::api::operation::Request;
 use crate::api::shapes::Shaped;
-use crate::cli::args::{FolderOptions, OneFolder, OnePath};
+use crate::cli::args::{FolderOptions, OneFolder};
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::members::prompt;
@@ -84,27 +84,6 @@ pub fn relocate(client: &Client, one: &OneFolder, dir: &Path) -> Result<(), CliE
         return Err(CliError::new(Exit::Failed, what, SANDBOXED.into(), remedy));
     }
     Ok(())
-}
-
-pub fn exclude(client: &Client, one: &OnePath) -> Result<(), CliError> {
-    let ask = AskFolderPath { path: absolute(&one.path)? };
-    call_and_print(client, &op::exclude_folder(&ask), one.json, |done| {
-        let members = Vec::from_iter(done.copies.iter().map(|member| member.label.as_str()));
-        let files = if is_missing(&one.path) {
-            String::new()
-        } else if members.is_empty() {
-            "; keep its local files, because no other member has confirmed a copy".into()
-        } else {
-            format!("; except for ignored ones, its files are also on {}", members.join(", "))
-        };
-        format!("{}\n", sentence(&format!("excluded {} on this device{files}", ask.path)))
-    })?;
-    Ok(())
-}
-
-pub fn include(client: &Client, one: &OnePath) -> Result<(), CliError> {
-    let ask = AskFolderPath { path: absolute(&one.path)? };
-    act(client, &op::include_folder(&ask), one.json, |_| format!("{} is synced again", ask.path))
 }
 
 pub fn purge(client: &Client, folder: &str, yes: bool, json: bool) -> Result<(), CliError> {

@@ -52,13 +52,14 @@ pub fn join(client: &Client, ticket: &str, dir: &Path, mode: FolderMode) -> Resu
 }
 
 fn request(dir: &Path, mode: FolderMode) -> Result<AskFolder, CliError> {
-    let FolderMode { receive_only, confirm_deletes, gitignore } = mode;
+    let FolderMode { receive_only, confirm_deletes, gitignore, on_demand } = mode;
     Ok(AskFolder {
         path: absolute(dir)?,
         ticket: None,
         receive_only,
         confirm_deletes,
         gitignore,
+        on_demand,
         create: None,
     })
 }

@@ -1,5 +1,6 @@
 //! `node folder`: the commands for synced folders.
 
+mod browsing;
 mod conflicts;
 mod control;
 mod history;
@@ -7,6 +8,7 @@ mod membership;
 mod naming;
 mod recover;
 mod replicas;
+mod selection;
 mod sharing;
 mod time;
 mod wait;
@@ -33,6 +35,8 @@ pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<
         FolderVerb::List { name, show } => {
             super::queries::folders(&client()?, name.as_deref(), *show, style)
         }
+        FolderVerb::Ls(args) => browsing::ls(&client()?, args, style),
+        FolderVerb::Cat { path, version } => browsing::cat(&client()?, path, *version),
         FolderVerb::Add { dir, mode } => membership::add(&client()?, dir, *mode),
         FolderVerb::Join { ticket, dir, mode } => membership::join(&client()?, ticket, dir, *mode),
         FolderVerb::Ticket { folder, read_only } => {
@@ -68,8 +72,8 @@ pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<
         }
         FolderVerb::Dismiss(one) => control::dismiss(&client()?, one),
         FolderVerb::Move { one, dir } => control::relocate(&client()?, one, dir),
-        FolderVerb::Exclude(one) => control::exclude(&client()?, one),
-        FolderVerb::Include(one) => control::include(&client()?, one),
+        FolderVerb::Exclude { paths, free } => selection::exclude(&client()?, paths, *free),
+        FolderVerb::Include(paths) => selection::include(&client()?, paths),
         FolderVerb::Purge { folder, since: Some(since), yes, json } => {
             replicas::purge(&client()?, folder, since, *yes, *json)
         }

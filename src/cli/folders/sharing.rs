@@ -21,9 +21,10 @@ use crate::cli::members::prompt;
 use crate::cli::send::recipients::rejoined;
 use crate::cli::table::{self, folder_members, hosted_policy, sentence};
 use crate::cli::terminal_style::{TerminalStyle, print};
+use crate::os::space::Space;
 use crate::store::unix_ms;
 use crate::text::program::{KITH, PROGRAM};
-use crate::text::{device_argument, escape, folder_argument, in_shell};
+use crate::text::{device_argument, escape, first_few, folder_argument, in_shell, size};
 
 const CODE_ADVICE: &str = "Keep it away from your devices and from the replica. It is not shown again, and nothing else can\n\
                            recover the folder once your devices are lost. Encrypted replicas have had no independent audit.";
@@ -174,12 +175,20 @@ pub fn members(client: &Client, one: &OneFolder, style: TerminalStyle) -> Result
 }
 
 pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
-    let AcceptArgs { receive_only, gitignore, policy: ReplicaPolicy { keep_s, max_bytes }, .. } =
-        *args;
+    let AcceptArgs {
+        receive_only,
+        gitignore,
+        on_demand,
+        policy: ReplicaPolicy { keep_s, max_bytes },
+        ..
+    } = *args;
     let path = args.dir.as_deref().map(absolute).transpose()?;
     let parent = path.is_none().then(|| absolute(Path::new("."))).transpose()?;
     if path.is_none() {
         confirm_new_directories(client, args.offer.as_deref())?;
+    }
+    if let Some(to) = path.as_ref().or(parent.as_ref()).filter(|_| !on_demand) {
+        confirm_size(client, args.offer.as_deref(), Path::new(to))?;
     }
     let done = match args.offer.clone() {
         Some(offer) => {
@@ -192,11 +201,13 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
                 max_bytes,
                 receive_only,
                 gitignore,
+                on_demand,
+                select: Vec::new(),
             };
             call_and_print(client, &op::accept_folder(&ask), args.json, accepted)?
         }
         None => {
-            let ask = AskAcceptAll { parent, receive_only, gitignore };
+            let ask = AskAcceptAll { parent, receive_only, gitignore, on_demand };
             call_and_print(client, &op::accept_all_folders(&ask), args.json, accepted)?
         }
     };
@@ -267,6 +278,40 @@ fn confirm_new_directories(client: &Client, wanted: Option<&str>) -> Result<(), 
         }
     }
     Ok(())
+}
+
+/// Warns if the offers do not fit into a directory, or if that cannot be told. Asks only if a person answers.
+fn confirm_size(client: &Client, wanted: Option<&str>, to: &Path) -> Result<(), CliError> {
+    let mut offers = client.call(&op::folders())?.offers;
+    offers.retain(|offer| {
+        !offer.upgrade && !offer.encrypted && wanted.is_none_or(|text| offer.answers_to(text))
+    });
+    let mut bytes: u64 = 0;
+    for offer in &offers {
+        let told = offer.size.map(|size| (size.bytes, size.whole));
+        let asked = || {
+            let listing = client.call(&op::folder_listing().with("offer", &offer.id)).ok()?;
+            Some((listing.bytes, listing.unasked.is_empty()))
+        };
+        let (size, is_known) = told.filter(|(_, whole)| *whole).or_else(asked).unwrap_or_default();
+        bytes = bytes.saturating_add(size.max(told.unwrap_or_default().0));
+        if !is_known {
+            print_note(&format!("the size of {} is unknown", described(offer)));
+        }
+    }
+    // A disk that cannot be used at all is reported by the daemon.
+    let space = to.ancestors().find(|above| above.exists()).and_then(|dir| Space::at(dir).ok());
+    let Some(space) = space.filter(|space| bytes > space.usable()) else { return Ok(()) };
+    let names = first_few(&Vec::from_iter(offers.iter().map(|offer| escape(&offer.name))));
+    let warning = format!(
+        "{names} needs {}, but only {} are free in {}: {} too little. With --on-demand, nothing is downloaded \
+         until you include it",
+        size(bytes),
+        size(space.usable()),
+        in_shell(to.display()),
+        size(space.shortfall(bytes)),
+    );
+    prompt::warn_unless_unattended(&warning, !TerminalStyle::of_stdout().is_for_people())
 }
 
 fn accepted(done: &AcceptedFolders) -> String {

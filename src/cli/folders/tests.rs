@@ -7,7 +7,7 @@ use crate::cli::args::{FolderMode, OneFolder, RestoreArgs, WaitArgs};
 use crate::cli::client::tests::daemon;
 
 const MODE: FolderMode =
-    FolderMode { receive_only: false, confirm_deletes: false, gitignore: false };
+    FolderMode { receive_only: false, confirm_deletes: false, gitignore: false, on_demand: false };
 
 fn client(fake: &Fake) -> Client {
     Client::to(daemon(fake).0)

@@ -2,20 +2,21 @@
 
 use super::{Column, Table, ago};
 use crate::api::folders::{
-    FolderAccess, FolderOffer, FolderParticipants, MemberPresence, OfferState,
+    FolderAccess, FolderOffer, FolderParticipants, MemberPresence, OfferState, OfferedSize,
 };
 use crate::cli::terminal_style::TerminalStyle;
-use crate::text::escape;
 use crate::text::program::KITH;
+use crate::text::{escape, size};
 
 /// Number of digits of an offer's id that are shown.
 const ID_SHOWN: usize = 8;
 
-const OFFERS: [Column; 4] = [
+const OFFERS: [Column; 5] = [
     Column::new("OFFERED").cut(8),
     Column::new("ID"),
     Column::new("FROM").cut(8),
     Column::new("ACCESS"),
+    Column::new("SIZE"),
 ];
 
 const MEMBERS: [Column; 5] = [
@@ -42,10 +43,18 @@ pub(super) fn offers(offers: &[FolderOffer], style: TerminalStyle) -> String {
             escape(offer.id.get(..ID_SHOWN).unwrap_or(&offer.id)).into(),
             escape(&offer.from.label).into(),
             format!("{access}{upgrade}").into(),
+            offered_size(offer).into(),
         ]);
     }
     table.lines()
         + &format!("{KITH} folder accept NAME joins one; {KITH} folder decline NAME removes it\n")
+}
+
+/// The size of an offered folder, beside the free space in the home directory.
+fn offered_size(offer: &FolderOffer) -> String {
+    let Some(OfferedSize { bytes, whole, .. }) = offer.size else { return "unknown".into() };
+    let free = offer.free_bytes.map(|free| format!(" ({} free)", size(free)));
+    format!("{}{}{}", if whole { "" } else { "at least " }, size(bytes), free.unwrap_or_default())
 }
 
 /// `node folder members`

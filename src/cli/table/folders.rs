@@ -104,6 +104,7 @@ pub fn folder_details(
         ("repaired", &folder.repaired),
         ("busy", &folder.busy),
         ("excluded", &folder.excluded),
+        ("included", &folder.included),
         ("withheld", &folder.withheld),
     ];
     for (word, paths) in lists {
@@ -430,7 +431,7 @@ mod tests {
             shown.row.with.clear();
             shown.row.busy.push("app.log".into());
             shown.row.polling = Some(Polling::FileSystem);
-            shown.excluded.push("videos".into());
+            shown.selection.exclude("videos");
         });
         let text = folder_details(&held, &[], 1_800_000_600_000, TerminalStyle::default());
         insta::assert_snapshot!(text, @r#"

@@ -223,6 +223,8 @@ mod tests {
             deleted: false,
             here: number == 0,
             holders: vec![bob()],
+            content: None,
+            media_type: None,
         }
     }
 

@@ -14,6 +14,7 @@ mod health;
 mod history;
 mod layout;
 mod letters;
+mod listing;
 mod members;
 mod replicas;
 mod route;
@@ -36,6 +37,7 @@ pub use layout::{Cell, Color, Column, Table, fit, fold, painted};
 pub use letters::{
     empty, inbox, letter, letters, plain_inbox, pushed, recipient, relays, sent, turned,
 };
+pub use listing::{freed, listing};
 pub use members::{invitations, members, removal, removal_plan, validity};
 pub use replicas::{hosted_policy, hosted_replicas, inherited, replica_results};
 pub use route::{path, ping};

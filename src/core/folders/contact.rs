@@ -85,6 +85,8 @@ pub(super) struct Contact {
     pub failing: usize,
     /// How many of those have found the disk full.
     pub unfitting: usize,
+    /// The size of all that it has yet to deliver, if some of that finds the disk full.
+    pub unfitting_bytes: u64,
     /// The first of them, each with the reason.
     pub troubles: BTreeMap<FolderPath, Box<str>>,
     urgency: Urgency,
@@ -112,6 +114,7 @@ impl Contact {
             owed: 0,
             failing: 0,
             unfitting: 0,
+            unfitting_bytes: 0,
             troubles: BTreeMap::new(),
             urgency: Urgency::Change,
             due: now,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::browsing::{BrowseError, DiskResult, DiskTask, Errand, Outcome};
 use super::entry::{Content, Kind};
 use super::frame::FolderFrame;
 use super::history::{Cursor, Fate, Page};
@@ -286,6 +287,22 @@ pub enum Event {
         job: u64,
         /// The request.
         command: Command,
+    },
+    /// The user lists, reads or frees files. [`Effect::Browsed`] follows.
+    Browse {
+        /// The folder, which may be only offered.
+        folder: FolderId,
+        /// The number under which the answer comes.
+        job: u64,
+        /// The request.
+        errand: Errand,
+    },
+    /// [`Effect::AskDisk`] is done.
+    DiskAnswered {
+        /// The number of the task.
+        number: u64,
+        /// Its result, or why it has failed.
+        result: Result<DiskResult, String>,
     },
     /// The saved offers, or why they cannot be read. No offer is made or taken before this event.
     SharesLoaded(Result<ShareBook, String>),
@@ -601,6 +618,22 @@ pub enum Effect {
         job: u64,
         /// The result.
         answer: Result<Answer, Refusal>,
+    },
+    /// The answer to [`Event::Browse`].
+    Browsed {
+        /// The number of the request.
+        job: u64,
+        /// The result.
+        outcome: Result<Outcome, BrowseError>,
+    },
+    /// List, check or remove files for an errand or a member. `DiskAnswered` follows.
+    AskDisk {
+        /// The folder.
+        folder: FolderId,
+        /// The number of the task.
+        number: u64,
+        /// The task.
+        task: DiskTask,
     },
     /// Log a problem that has just begun.
     Warn {

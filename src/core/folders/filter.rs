@@ -4,6 +4,7 @@ mod files;
 mod litter;
 mod marks;
 mod patterns;
+mod selection;
 
 use std::collections::btree_set::Range;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,9 +17,10 @@ pub use self::files::{RuleFiles, Versions};
 pub use self::litter::{is_cache, is_git_lock};
 pub use self::marks::{Mark, Marks};
 use self::patterns::Patterns;
+pub use self::selection::Selection;
 use super::conflict::original_of;
 use super::git::is_in_git;
-use super::index::{above, is_within};
+use super::index::{Index, above, is_within};
 use crate::pieces::names::real_path;
 use crate::text::typed::decode;
 
@@ -253,8 +255,8 @@ pub struct Filter {
     pub rules: RuleTree,
     /// The options of the folder.
     pub ignoring: Ignoring,
-    /// Paths that the user has excluded, or that are withheld after another member changed the rules.
-    pub excluded: BTreeSet<String>,
+    /// What the user keeps here. Paths that are withheld after another member changed the rules count as excluded.
+    pub selection: Selection,
     /// Paths of kith's own state and configuration, in ASCII lower case because some disks ignore case.
     pub private: BTreeSet<String>,
 }
@@ -262,8 +264,31 @@ pub struct Filter {
 impl Filter {
     /// Whether a path is left out.
     pub fn ignores(&self, path: &str, directory: bool) -> bool {
+        self.selection.excludes(path) || self.rules_out(path, directory)
+    }
+
+    /// Whether a scan passes over a path. It enters excluded directories that lead to an included path.
+    pub fn skips(&self, path: &str, directory: bool) -> bool {
+        self.selection.excludes(path) && !(directory && self.selection.leads_to_included(path))
+            || self.rules_out(path, directory)
+    }
+
+    /// Whether a member's state of a path is not taken: it is left out, or not asked for yet.
+    pub fn declines(&self, path: &str, directory: bool, index: &Index) -> bool {
+        let is_known = |path: &str| index.get(path).is_some() || index.has_below(path);
+        // What is saved here later must find its rules.
+        let applies =
+            |name| name == RULES_FILE || name == GIT_RULES_FILE && self.ignoring.gitignore;
+        self.ignores(path, directory)
+            || self.selection.defers(path)
+                && !applies(split(path).1)
+                && !is_known(path)
+                && !original_of(path).is_some_and(|original| is_known(&original))
+    }
+
+    /// Whether a path is left out whatever the user selects.
+    pub fn rules_out(&self, path: &str, directory: bool) -> bool {
         self.is_private(path)
-            || is_covered(path, &self.excluded)
             || !directory && litter::is_git_lock(path)
             || !path.is_empty()
                 && any_level(path, directory, |path, directory| self.matches(path, directory))
@@ -279,24 +304,34 @@ impl Filter {
 
     /// Whether a file is left out because it is a lock or litter, and not by a rule of the user.
     pub fn is_transient(&self, path: &str) -> bool {
-        let is_litter = self.ignoring.litter && litter::is_litter(split(path).1, false);
-        (is_litter || litter::is_git_lock(path))
-            && !is_covered(path, &self.excluded)
+        self.is_litter(path)
+            && !self.selection.excludes(path)
             && self.rules.verdict(path, false).is_none()
+    }
+
+    /// Whether a file is a lock or litter.
+    pub fn is_litter(&self, path: &str) -> bool {
+        self.ignoring.litter && litter::is_litter(split(path).1, false) || litter::is_git_lock(path)
     }
 
     /// Whether a file is sure to be left out below both of two directories, or below neither.
     pub fn is_alike_below(&self, one: &str, other: &str) -> bool {
         let has_exceptions = |directory: &str| {
             let private = paths_below(&self.private, &directory.to_ascii_lowercase());
-            paths_below(&self.excluded, directory).chain(private).next().is_some()
+            let rules = [&self.selection.excluded, &self.selection.included];
+            rules
+                .into_iter()
+                .flat_map(|all| paths_below(all, directory))
+                .chain(private)
+                .next()
+                .is_some()
         };
         !has_exceptions(one) && !has_exceptions(other) && self.rules.is_alike_below(one, other)
     }
 
     /// Whether the user leaves anything out.
     pub fn has_rules(&self) -> bool {
-        !self.excluded.is_empty() || !self.rules.is_empty()
+        !self.selection.excluded.is_empty() || !self.rules.is_empty()
     }
 
     /// Whether a path belongs to kith itself.

@@ -1,6 +1,6 @@
 //! The frames about folders. A node sends such frames only to peers whose card says
 //! [`FOLDERS`](crate::mesh::record::FOLDERS). Until a peer has proved that it has the ticket, its frames are ignored,
-//! except greetings and the frames about offers.
+//! except greetings, queries and the frames about offers.
 //!
 //! ```text
 //! A: join(folder, proof)             B: join(folder, proof)    each has the ticket
@@ -13,6 +13,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::browsing::{Question, Reply};
 use super::entry::{Content, Entry};
 use super::history::{Cursor, Page};
 use super::index::BUCKETS;
@@ -20,7 +21,7 @@ use super::key::FolderId;
 use super::layout::Part;
 use super::removal::Accepted;
 use super::replica::inheritance::Inheritance;
-use super::sharing::{Offer, OfferReply};
+use super::sharing::{FolderSize, Offer, OfferReply};
 use super::state::{DISMISSALS_MAX, Dismissal};
 use crate::mesh::NodeId;
 use crate::pieces::frame::Reject;
@@ -228,6 +229,32 @@ pub enum FolderFrame {
     /// The folders that the sender stores as an encrypted replica for devices that the receiver has
     /// replaced. Only for peers whose card says [`HEIRS`](crate::mesh::record::HEIRS).
     Inheritance(Inheritance),
+    /// Asks about a folder, also before joining it. It is repeated until the answer has come. This and all later
+    /// frames go only to peers whose card says [`BROWSING`](crate::mesh::record::BROWSING).
+    Query {
+        /// The folder.
+        folder: FolderId,
+        /// A random number, under which the answer comes.
+        number: u64,
+        /// As in `Join`.
+        proof: [u8; 32],
+        /// The question.
+        question: Box<Question>,
+    },
+    /// The answer to `Query`.
+    Reply {
+        /// The number of the query.
+        number: u64,
+        /// The answer.
+        reply: Box<Reply>,
+    },
+    /// The size of a folder that the sender has offered.
+    OfferSize {
+        /// The folder.
+        folder: FolderId,
+        /// Its size.
+        size: FolderSize,
+    },
 }
 
 impl FolderFrame {
@@ -254,6 +281,9 @@ impl FolderFrame {
             | FolderFrame::Release
             | FolderFrame::ReplicaChanged { .. }
             | FolderFrame::Inheritance(_)
+            | FolderFrame::Query { .. }
+            | FolderFrame::Reply { .. }
+            | FolderFrame::OfferSize { .. }
             | FolderFrame::BlindJoin { .. }
             | FolderFrame::Offer(_)
             | FolderFrame::EndOffer { .. }

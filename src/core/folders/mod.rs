@@ -9,6 +9,7 @@
 
 pub mod anchors;
 mod area;
+pub mod browsing;
 mod burst;
 mod conflict;
 mod contact;
@@ -55,6 +56,7 @@ mod version;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use self::browsing::Browsing;
 pub use self::conflict::{conflict_path, is_conflict, winner_of};
 use self::contact::{Sighting, Urgency};
 use self::event::{Effect, Event, FilePart, Limits, OpenFolder, Reader};
@@ -121,6 +123,7 @@ pub struct Folders {
     links: LinkBudget,
     farewells: Farewells,
     sharing: Sharing,
+    browsing: Browsing,
     /// What each replica has said that it stores for the predecessors of this node.
     inheritances: BTreeMap<NodeId, Inheritance>,
     folders: BTreeMap<FolderId, Folder>,
@@ -132,6 +135,20 @@ pub struct Folders {
     sending: usize,
     /// How many pages of history are being read for each peer.
     pages: BTreeMap<NodeId, usize>,
+}
+
+/// What offers and browsing may read. Unlike a method, this leaves them free to be borrowed for a change.
+macro_rules! surroundings {
+    ($core:expr) => {
+        Surroundings {
+            me: $core.home.me,
+            now: $core.now,
+            folders: &$core.folders,
+            access: &$core.access,
+            peers: &$core.peers,
+            graph: &$core.graph,
+        }
+    };
 }
 
 impl Folders {
@@ -150,6 +167,7 @@ impl Folders {
             links: LinkBudget::default(),
             farewells: Farewells::default(),
             sharing: Sharing::default(),
+            browsing: Browsing::default(),
             inheritances: BTreeMap::new(),
             folders: BTreeMap::new(),
             requests: Requests::new(limits.download),
@@ -192,15 +210,7 @@ impl Folders {
         &mut self,
         run: impl FnOnce(&mut Sharing, &Surroundings, &mut SeededRng) -> T,
     ) -> T {
-        let around = Surroundings {
-            me: self.home.me,
-            now: self.now,
-            folders: &self.folders,
-            access: &self.access,
-            peers: &self.peers,
-            graph: &self.graph,
-        };
-        run(&mut self.sharing, &around, &mut self.rng)
+        run(&mut self.sharing, &surroundings!(self), &mut self.rng)
     }
 
     /// The index of a folder.
@@ -292,6 +302,16 @@ impl Folders {
             Event::SharesSaved(result) => self.sharing.saved(result, self.now, out),
             Event::Share { job, command } => self
                 .on_sharing(|sharing, around, rng| sharing.command(job, command, around, rng, out)),
+            Event::Browse { folder, job, errand } => {
+                let is_offered = !self.folders.contains_key(&folder);
+                let offers = is_offered.then(|| self.offers()).into_iter().flatten();
+                let offer = offers.into_iter().find(|row| row.offer.key.id() == folder);
+                let begun = self.browsing.begin((folder, job), errand, offer, &surroundings!(self));
+                out.extend(begun.err().map(|why| Effect::Browsed { job, outcome: Err(why) }));
+            }
+            Event::DiskAnswered { number, result } => {
+                self.browsing.disk_answered(number, result, &surroundings!(self), out)
+            }
             Event::ReleasedInUse { peer } => self.links.released(peer, true, self.now, out),
             Event::LinkDown { peer } => self.link_down(&peer, out),
             Event::FromPeer { peer, frame } => self.handle_frame(peer, frame, out),
@@ -584,6 +604,18 @@ impl Folders {
                 });
             }
             FolderFrame::Inheritance(folders) => drop(self.inheritances.insert(peer, folders)),
+            FolderFrame::Query { folder, number, proof, question } => {
+                let (around, serving) = (surroundings!(self), &mut self.browsing.serving);
+                let (query, question) = ((peer, folder, number), (&proof, *question));
+                let files = serving.asked(query, question, &around, &mut self.rng, out);
+                self.tell(folder, out, |folder, turn| folder.left_with(&peer, &files, turn));
+            }
+            FolderFrame::Reply { number, reply } => {
+                self.browsing.replied(peer, number, *reply, self.now)
+            }
+            FolderFrame::OfferSize { folder, size } => {
+                _ = self.sharing.sizes.heard.insert((peer, folder), size)
+            }
             FolderFrame::ReplicaChanged { folder } => {
                 self.tell(folder, out, |folder, _| folder.replicas.refresh(Some(&peer)))
             }
@@ -628,6 +660,8 @@ impl Folders {
             self.missed(&request, &peer, Miss::Lacks);
         }
         self.sending = self.folders.values().filter(|folder| folder.is_sending()).count();
+        // Somebody waits for a read, so its requests come before those of the folders.
+        self.browsing.settle(&surroundings!(self), &mut self.rng, &mut self.requests, out);
         self.on_all(out, Folder::settle);
         self.requests.flush(self.now, out);
         self.ask_replicas(out);
@@ -642,7 +676,8 @@ impl Folders {
         let now = self.now;
         for peer in self.links.peers() {
             let need = self.folders.values_mut().filter_map(|folder| folder.need(&peer, now)).max();
-            self.links.set_need(&peer, need.max(self.sharing.need(&peer, now)), now);
+            let need = need.max(self.sharing.need(&peer, now)).max(self.browsing.need(&peer));
+            self.links.set_need(&peer, need, now);
             if self.requests.is_delivering(&Holder::Member(peer)) {
                 self.links.progress(&peer, now);
             }
@@ -654,7 +689,8 @@ impl Folders {
         let notified = notified.map(|member| (member, Urgency::Change));
         let contacts = self.folders.values().flat_map(|folder| folder.demands(self.home.me, now));
         let mut demands = BTreeMap::new();
-        for (peer, urgency) in contacts.chain(notified) {
+        let asked = self.browsing.demands().map(|member| (member, Urgency::Job));
+        for (peer, urgency) in contacts.chain(notified).chain(asked) {
             if !self.peers.contains_key(&peer) {
                 let known = demands.entry(peer).or_insert(urgency);
                 *known = urgency.min(*known);
@@ -679,8 +715,13 @@ impl Core for Folders {
         let folders = self.folders.values().filter_map(|folder| folder.next_wake(self.now));
         let limits = self.uploads.next_wake().filter(|at| *at > self.now);
         let links = self.links.next_wake(self.now);
-        let others =
-            [self.requests.next_wake(self.now), limits, links, self.sharing.next_wake(self.now)];
+        let others = [
+            self.requests.next_wake(self.now),
+            limits,
+            links,
+            self.sharing.next_wake(self.now),
+            self.browsing.next_wake(self.now),
+        ];
         folders.chain(others.into_iter().flatten()).min()
     }
 

@@ -69,10 +69,15 @@ impl FolderRow {
         all.extend(history.fills_disk.then_some(FolderProblem::HistoryFillsDisk(history.bytes)));
         all.extend(unsaved.map(FolderProblem::Unsaved));
         all.extend(self.limit_reached.then_some(FolderProblem::LimitReached));
+        let shortfall = self.unfitting_bytes.saturating_sub(self.usable_bytes);
         let first = self.troubles.first().map(with_reason);
         all.extend(first.map(|first| match self.unfitting {
             0 => FolderProblem::Failing(self.failing, first),
-            _ => FolderProblem::DiskFull(self.failing, first),
+            _ if self.failing < 2 || shortfall == 0 => FolderProblem::DiskFull(self.failing, first),
+            _ => {
+                let whole = format!("{first}; all of them need {} more", size(shortfall));
+                FolderProblem::DiskFull(self.failing, whole)
+            }
         }));
         if let Some((count, first)) = &self.unreadable {
             all.push(FolderProblem::Unreadable(*count, with_reason(first)));

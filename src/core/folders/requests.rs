@@ -64,6 +64,8 @@ pub(super) struct Request {
     pub parts: Vec<(u32, FilePart)>,
     /// Whether several parts were requested.
     pub is_bundle: bool,
+    /// Whether the part is for a reader, and not for the folder.
+    is_read: bool,
     /// The length of the answer.
     pub bytes: u32,
     /// The sum of [`part_cost`](super::entry::Content::part_cost).
@@ -94,8 +96,9 @@ impl Request {
         })
     }
 
+    /// The parts that the folder waits for.
     pub fn into_parts(self) -> impl Iterator<Item = FilePart> {
-        self.parts.into_iter().map(|(_, part)| part)
+        self.parts.into_iter().map(|(_, part)| part).filter(move |_| !self.is_read)
     }
 
     /// `single`: whether to use the frame for one part. None if there are no parts.
@@ -296,6 +299,29 @@ impl Requests {
         }
     }
 
+    /// Requests a part for a reader. Returns the number of the request.
+    pub fn add_read(
+        &mut self,
+        now: Time,
+        peer: NodeId,
+        part: FilePart,
+        manner: Manner,
+        out: &mut Vec<Effect>,
+    ) -> u64 {
+        debug_assert_ne!(manner, Manner::Bundled);
+        let holder = Holder::Member(peer);
+        self.add(now, holder, part, manner, out);
+        let number = self.next | FOLDER_REQUEST;
+        let request = self.peers.get_mut(&holder).and_then(|peer| peer.open.get_mut(&number));
+        request.expect("it has just been sent").is_read = true;
+        number
+    }
+
+    /// Whether a request has not ended yet.
+    pub fn is_open(&self, peer: &Holder, number: u64) -> bool {
+        self.peers.get(peer).is_some_and(|peer| peer.open.contains_key(&number))
+    }
+
     /// Sends the bundles that have waited long enough, or whose peers have nothing else to do.
     pub fn flush(&mut self, now: Time, out: &mut Vec<Effect>) {
         let due = self.peers.iter_mut().filter_map(|(id, peer)| {
@@ -436,7 +462,7 @@ impl Requests {
         let is_wanted = |part: &FilePart| part.folder != folder || *part.path != *path;
         for (id, peer) in &mut self.peers {
             peer.open.retain(|number, request| {
-                request.parts.retain(|(_, part)| is_wanted(part));
+                request.parts.retain(|(_, part)| request.is_read || is_wanted(part));
                 if request.parts.is_empty() {
                     self.open -= u64::from(request.bytes);
                     cancel(*id, *number, &mut self.replica_calls, out);

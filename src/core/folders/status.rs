@@ -44,6 +44,10 @@ pub struct FolderRow {
     pub troubles: Vec<(String, String)>,
     /// How many of the failing changes find the disk full.
     pub unfitting: usize,
+    /// If any does, the size of all files that are still to come.
+    pub unfitting_bytes: u64,
+    /// The space that was usable when a file did not fit. The core does not know it.
+    pub usable_bytes: u64,
     /// Number of paths that cannot be read, and the first one with the reason.
     pub unreadable: Option<(usize, (String, String))>,
     /// Databases of which no consistent copy could be taken for a minute.
@@ -107,6 +111,8 @@ impl FolderRow {
             failing: 0,
             troubles: Vec::new(),
             unfitting: 0,
+            unfitting_bytes: 0,
+            usable_bytes: 0,
             unreadable: None,
             uncopyable: Vec::new(),
             stalled: false,

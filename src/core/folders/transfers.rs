@@ -89,6 +89,7 @@ impl Folders {
     ) {
         let Some(request) = self.requests.take(&peer, number) else { return };
         out.extend(peer.member().map(|peer| Effect::Drop { peer, request: number }));
+        self.browsing.request_ended((peer.device(), number), Err(why), self.now);
         let miss = match why {
             Reject::Busy => {
                 self.requests.pause(&peer, self.now);
@@ -109,7 +110,11 @@ impl Folders {
     pub(super) fn received(&mut self, peer: Holder, request: u64, out: &mut Vec<Effect>) {
         if let Some((folder, open)) = self.requests.received(&peer, request, self.now) {
             let Request { bytes, parts, .. } = open;
-            out.push(Effect::Store { folder, peer, request, bytes, parts });
+            if self.browsing.request_ended((peer.device(), request), Ok(()), self.now) {
+                self.requests.freed(folder, bytes);
+            } else {
+                out.push(Effect::Store { folder, peer, request, bytes, parts });
+            }
         }
     }
 

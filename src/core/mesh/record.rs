@@ -39,7 +39,7 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 
 /// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 20] = [
+pub const CAPABILITIES: [&str; 21] = [
     STREAMS,
     FOLDERS,
     WITHDRAWALS,
@@ -60,6 +60,7 @@ pub const CAPABILITIES: [&str; 20] = [
     REPLICAS,
     SHOUTS,
     HEIRS,
+    BROWSING,
 ];
 /// The key of the tag that names a node's member list and its digest.
 pub const LIST_TAG: &str = "list";
@@ -79,6 +80,8 @@ pub const SHOUTS: &str = "shouts";
 pub const REPLICAS: &str = "replicas";
 /// The node understands which folders a replica stores for its predecessors.
 pub const HEIRS: &str = "heirs";
+/// The node lists the files of a folder, and confirms that it holds them.
+pub const BROWSING: &str = "browsing";
 /// The node supports member lists.
 pub const MEMBERS: &str = "members";
 /// The node supports streams and everything built on them.

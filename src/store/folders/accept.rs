@@ -7,6 +7,7 @@ use super::admin::unusable;
 use super::guard::{marker_text, read_marker};
 use super::tables::{Folder, Item};
 use super::{AddError, FolderStore, NewFolder};
+use crate::folders::filter::Selection;
 use crate::folders::sharing::{FALLBACK_NAME, Offer, directory_name};
 use crate::folders::{FolderId, FolderKey};
 use crate::os::{Dir, name, unless_gone};
@@ -30,12 +31,14 @@ pub enum Destination {
 }
 
 /// How an offered folder is synced here.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AcceptMode {
     /// Whether this node publishes no changes.
     pub receive_only: bool,
     /// Whether `.gitignore` files apply.
     pub gitignore: bool,
+    /// What is kept here from the start.
+    pub selection: Selection,
 }
 
 impl FolderStore {
@@ -44,7 +47,7 @@ impl FolderStore {
         &self,
         offer: &Offer,
         to: &Destination,
-        AcceptMode { receive_only, gitignore }: AcceptMode,
+        AcceptMode { receive_only, gitignore, selection }: AcceptMode,
     ) -> Result<Folder, AddError> {
         let path = match to {
             Destination::Below(parent) => {
@@ -67,6 +70,7 @@ impl FolderStore {
             receive_only,
             confirm_deletes: false,
             gitignore,
+            selection,
             create: true,
         })
     }

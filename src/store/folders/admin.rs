@@ -10,7 +10,7 @@ use super::guard::{MARKER, Privacy, marker_text, read_marker, resolved, write_ma
 use super::root::holds_state;
 use super::site::{Options, Site, locked};
 use super::tables::{Folder, Item};
-use crate::folders::filter::Ignoring;
+use crate::folders::filter::{Ignoring, Selection};
 use crate::folders::index::{FolderPath, above, is_within};
 use crate::folders::scan::Conditions;
 use crate::folders::state::{FolderState, Health};
@@ -21,7 +21,7 @@ use crate::pieces::names::{check_path, portable_path};
 use crate::store::database::{DbError, encode};
 use crate::store::unix_ms;
 
-/// Maximum number of excluded paths of a folder.
+/// Maximum number of excluded and included paths of a folder.
 const EXCLUDED_MAX: usize = 4_096;
 
 /// Why a request about a folder is refused. Nothing has changed.
@@ -91,11 +91,11 @@ pub enum AddError {
     /// The path is not excluded.
     #[error("it is not excluded or withheld; ignore rules are changed in .kithignore")]
     NotExcluded,
-    /// A directory above the path is excluded.
-    #[error("{0} is excluded as a whole; include that first")]
-    ExcludedAbove(String),
+    /// A directory above the path is withheld.
+    #[error("{0} is kept private as a whole; include that first")]
+    WithheldAbove(String),
     /// Too many paths are excluded.
-    #[error("the limit of {EXCLUDED_MAX} excluded paths is reached")]
+    #[error("the limit of {EXCLUDED_MAX} excluded and included paths is reached")]
     TooManyExcluded,
     /// The list of folders cannot be written.
     #[error(transparent)]
@@ -115,6 +115,8 @@ pub struct NewFolder {
     pub confirm_deletes: bool,
     /// Whether `.gitignore` files apply.
     pub gitignore: bool,
+    /// What is kept here from the start.
+    pub selection: Selection,
     /// Whether a missing directory is created.
     pub create: bool,
 }
@@ -134,6 +136,9 @@ impl FolderStore {
         }
         if self.folders().len() >= FOLDERS_MAX {
             return Err(AddError::Full);
+        }
+        if new.selection.len() > EXCLUDED_MAX {
+            return Err(AddError::TooManyExcluded);
         }
         self.check_place(&path, &id)?;
         if new.create {
@@ -162,11 +167,10 @@ impl FolderStore {
         };
         let tables = &self.0.shared.tables;
         // A folder that was here before keeps its history, and what was kept private stays so.
-        let options = Options {
-            paused: false,
-            confirm_deletes: new.confirm_deletes,
-            ..tables.item(&id, Item::Options)?.unwrap_or_default()
-        };
+        let earlier = Options::load(tables, &id)?;
+        let selection = new.selection.without(&earlier.selection.excluded);
+        let options =
+            Options { paused: false, confirm_deletes: new.confirm_deletes, selection, ..earlier };
         let earlier: FolderState = tables.item(&id, Item::State)?.unwrap_or_default();
         let state = FolderState { mass_changes: earlier.mass_changes, ..FolderState::joining() };
         let mut guard: super::guard::Saved = tables.item(&id, Item::Guard)?.unwrap_or_default();
@@ -182,7 +186,6 @@ impl FolderStore {
             _ => 0,
         };
         let items = [
-            (Item::Options, encode(&options)),
             (Item::Health, encode(&Health { indexed_until_ms, ..Health::default() })),
             (Item::State, encode(&state)),
             (Item::Safety, encode(&state.safety)),
@@ -190,7 +193,7 @@ impl FolderStore {
             (Item::Privacy, encode(&privacy)),
             (Item::Generation, encode(&0u64)),
         ];
-        tables.put_folder(&folder, &items)?;
+        tables.put_folder(&folder, &[&options.items()[..], &items].concat())?;
         self.install(folder)
     }
 
@@ -364,7 +367,7 @@ impl FolderStore {
         let site = self.existing(id)?;
         let mut options = self.options(id);
         change(&mut options);
-        site.tables().put_item(id, Item::Options, &options)?;
+        site.tables().put_items(id, &options.items())?;
         *locked(&site.options) = options;
         Ok(())
     }
@@ -388,28 +391,32 @@ impl FolderStore {
         if path.is_empty() {
             return Err(AddError::WholeFolder);
         }
-        if self.options(id).excluded.len() >= EXCLUDED_MAX {
+        if self.options(id).selection.len() >= EXCLUDED_MAX {
             return Err(AddError::TooManyExcluded);
         }
         let site = self.existing(id)?;
         // A paused folder takes the path out of its index only later.
         site.count_exclusion();
-        self.set_options(id, |options| options.excluded.extend([path.to_owned()]))?;
+        self.set_options(id, |options| options.selection.exclude(path))?;
         Ok(site.follow_exclusion(path)?)
     }
 
-    /// Syncs the excluded and withheld paths at and below a path again.
+    /// Syncs all at and below a path, even if it is excluded, withheld or on demand.
     pub fn include(&self, id: &FolderId, path: &str) -> Result<Arc<Conditions>, AddError> {
         let site = self.existing(id)?;
-        let mut left_out = self.options(id).excluded;
-        left_out.extend(locked(&site.guard).saved.withheld.iter().cloned());
-        if let Some(above) = above(path).find(|above| left_out.contains(*above)) {
-            return Err(AddError::ExcludedAbove(above.to_owned()));
+        let withheld = locked(&site.guard).saved.withheld.clone();
+        if let Some(above) = above(path).find(|above| withheld.contains(*above)) {
+            return Err(AddError::WithheldAbove(above.to_owned()));
         }
-        if !left_out.iter().any(|other| is_within(other, path)) {
+        let mut selection = self.options(id).selection;
+        if selection.keeps_whole(path) && !withheld.iter().any(|other| is_within(other, path)) {
             return Err(AddError::NotExcluded);
         }
-        self.set_options(id, |options| options.excluded.retain(|other| !is_within(other, path)))?;
+        selection.include(path);
+        if selection.len() > EXCLUDED_MAX {
+            return Err(AddError::TooManyExcluded);
+        }
+        self.set_options(id, |options| options.selection = selection)?;
         Ok(site.follow_inclusion(path)?)
     }
 }

@@ -273,6 +273,18 @@ impl Site {
         }
     }
 
+    /// Makes sure that a rollback of the state is noticed, before excluded files are removed.
+    pub fn secure_exclusions(&self) -> io::Result<()> {
+        let guard = locked(&self.guard);
+        let root = self.open_marked().map_err(|stop| io::Error::other(stop.to_string()))?;
+        let own = root.child(OWN_DIRECTORY.as_bytes())?;
+        if read_number(&own, EXCLUSIONS)? < guard.saved.exclusions {
+            write_number(&root, EXCLUSIONS, guard.saved.exclusions)?;
+        }
+        own.open_writable(EXCLUSIONS)?.sync()?;
+        own.sync()
+    }
+
     /// Saves what has changed, and makes new conditions if they differ.
     fn publish(&self, guard: &mut Guard) {
         // Doubts count at once. If they are lost, the next start finds their causes again.
@@ -343,11 +355,7 @@ impl Site {
         Filter {
             rules: guard.privacy.files.tree(versions),
             ignoring: guard.privacy.ignoring,
-            excluded: locked(&self.options)
-                .excluded
-                .union(&guard.saved.withheld)
-                .cloned()
-                .collect(),
+            selection: locked(&self.options).selection.without(&guard.saved.withheld),
             private: guard.private.union(&guard.found_private).cloned().collect(),
         }
     }

@@ -9,17 +9,20 @@
 //! - `staging` collects new content in a `partial` file, where possible from a `delta`.
 //! - `sources` reads what is here, and `applier` changes the folder.
 //! - `history` keeps what was replaced, and `conflicts` resolves conflicts.
+//! - `browsing` lists files, and `freeing` removes excluded ones. Both `walk` the disk.
 //! - `tables` is the database, `site` what all of these share, and `admin` the user's commands.
 //! - `offers` keeps the offers of folders, and `accept` finds a directory for one.
 
 mod accept;
 mod admin;
 mod applier;
+mod browsing;
 mod conflicts;
 mod consistent;
 mod created;
 mod database;
 mod delta;
+mod freeing;
 mod git;
 mod guard;
 mod hash;
@@ -38,6 +41,7 @@ mod staging;
 mod stamp;
 mod tables;
 mod vanished;
+mod walk;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -111,6 +115,8 @@ pub struct LeftOut {
     pub skipped: Vec<(String, String)>,
     /// Paths that were ignored here until another member changed the rules.
     pub withheld: Vec<String>,
+    /// Some of the files that were saved at excluded paths.
+    pub unselected: Vec<String>,
 }
 
 impl FolderStore {
@@ -296,7 +302,16 @@ impl FolderStore {
     /// What a folder leaves out; at most 100 paths of each kind.
     pub fn left_out(&self, id: &FolderId) -> LeftOut {
         let Some(site) = self.site(id) else { return LeftOut::default() };
-        LeftOut { skipped: site.skipped.all(&site.root), withheld: locked(&site.withheld).clone() }
+        LeftOut {
+            skipped: site.skipped.all(&site.root),
+            withheld: locked(&site.withheld).clone(),
+            unselected: site.unselected.all(&site.root).into_iter().map(|(path, _)| path).collect(),
+        }
+    }
+
+    /// The space that was usable when a file of a folder last did not fit. This does not block.
+    pub fn usable_bytes(&self, id: &FolderId) -> u64 {
+        self.site(id).map_or(0, |site| *locked(&site.usable_bytes))
     }
 
     /// A [sample](crate::os::Activity::sample) of the calls on a folder's disk. It never blocks.

@@ -11,10 +11,11 @@ use crate::folders::OWN_DIRECTORY;
 use crate::folders::index::is_within;
 use crate::folders::scan::Conditions;
 use crate::folders::status::{HoldReason, Stop};
-use crate::os::{CAPABILITIES, Dir, FileSystem, is_gone, unless_gone};
+use crate::os::{CAPABILITIES, Dir, FileSystem, Meta, is_gone, unless_gone};
 use crate::pieces::names::real;
 use crate::store::book_db::BOOK_FILE;
 use crate::store::identity::KEY_FILE;
+use crate::store::pieces::place::split;
 
 /// What a file system can do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -170,6 +171,18 @@ impl<'a> Root<'a> {
         self.walk(path, &mut |_, _| Err(ErrorKind::NotFound.into()))
     }
 
+    /// The directory and the metadata of a path, if anything is there.
+    pub fn locate(&self, path: &str) -> io::Result<Option<(Arc<Place>, Meta)>> {
+        let (above, name) = split(path);
+        let name = real(name);
+        let located =
+            unless_gone(self.place(above).and_then(|place| Ok((place.dir.stat(&name)?, place))))?;
+        match located {
+            Some((meta, place)) if self.is_listed(&place, &name)? => Ok(Some((place, meta))),
+            _ => self.check_mounted(path).map(|()| None),
+        }
+    }
+
     /// Opens a directory, and creates missing ones. `made` gets the parent and the path of each new one.
     pub fn make_place(
         &self,
@@ -179,7 +192,7 @@ impl<'a> Root<'a> {
         // A directory that was opened earlier may have been moved or removed since.
         self.forget_places();
         self.walk(path, &mut |above, path| {
-            let name = real(crate::store::pieces::place::split(path).1);
+            let name = real(split(path).1);
             match above.dir.make_dir(&name, false) {
                 Err(error)
                     if error.kind() == ErrorKind::AlreadyExists
@@ -249,7 +262,7 @@ impl<'a> Root<'a> {
 
     /// Opens a directory in another one. `path`: its path in the folder.
     pub fn enter(&self, above: &Place, path: &str) -> io::Result<Place> {
-        let name = real(crate::store::pieces::place::split(path).1);
+        let name = real(split(path).1);
         let opened = above.dir.child(&name).and_then(|dir| {
             if self.is_listed(above, &name)? { Ok(dir) } else { Err(ErrorKind::NotFound.into()) }
         });

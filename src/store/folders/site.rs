@@ -1,6 +1,5 @@
 //! One folder on this machine: what its scanner, applier and history share.
 
-use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -18,7 +17,7 @@ use super::snapshots::SnapshotState;
 use super::tables::{Change, Folder, Item, Tables};
 use super::vanished::Vanished;
 use crate::folders::event::RowUpdate;
-use crate::folders::filter::Ignoring;
+use crate::folders::filter::{Ignoring, Selection};
 use crate::folders::state::FolderState;
 use crate::folders::{FolderId, OWN_DIRECTORY};
 use crate::mesh::NodeId;
@@ -38,8 +37,25 @@ pub struct Options {
     pub confirm_deletes: bool,
     /// The size cap of the history; 0 for the default.
     pub history_max_bytes: u64,
-    /// Paths that are not synced here.
-    pub excluded: BTreeSet<String>,
+    /// What is kept here.
+    pub selection: Selection,
+}
+
+impl Options {
+    pub(super) fn load(tables: &Tables, id: &FolderId) -> Result<Options, DbError> {
+        let mut options: Options = tables.item(id, Item::Options)?.unwrap_or_default();
+        let Selection { included, on_demand, excluded } = &mut options.selection;
+        (*on_demand, *included) = tables.item(id, Item::Selection)?.unwrap_or_default();
+        // An older version may have excluded a path since.
+        included.retain(|path| !excluded.contains(path));
+        Ok(options)
+    }
+
+    /// The items that must be saved together.
+    pub(super) fn items(&self) -> [(Item, Vec<u8>); 2] {
+        let Selection { included, on_demand, .. } = &self.selection;
+        [(Item::Options, encode(self)), (Item::Selection, encode(&(on_demand, included)))]
+    }
 }
 
 /// What all folders of a node share.
@@ -77,6 +93,10 @@ pub(super) struct Site {
     pub partials: Partials,
     pub history: HistoryState,
     pub skipped: Skipped,
+    /// Files that were saved at excluded paths.
+    pub unselected: Skipped,
+    /// The space that was usable when a file last did not fit.
+    pub usable_bytes: Mutex<u64>,
     pub snapshots: SnapshotState,
     pub vanished: Mutex<Vanished>,
     /// The first withheld paths. Reading this never waits for the disk, as the guard may.
@@ -129,7 +149,7 @@ impl Site {
             real_root: Mutex::new(folder.root()),
             folder,
             activity: Arc::default(),
-            options: Mutex::new(tables.item(&id, Item::Options)?.unwrap_or_default()),
+            options: Mutex::new(Options::load(tables, &id)?),
             ignoring: Mutex::new(guard.privacy.ignoring),
             guard: Mutex::new(guard),
             abilities: Mutex::default(),
@@ -138,6 +158,8 @@ impl Site {
             partials: Partials::default(),
             history: HistoryState::default(),
             skipped: Skipped::default(),
+            unselected: Skipped::default(),
+            usable_bytes: Mutex::default(),
             snapshots: SnapshotState::default(),
             vanished: Mutex::default(),
             withheld: Mutex::default(),
@@ -178,7 +200,7 @@ impl Site {
     /// spelling, but the disk may accept another case or a short name.
     pub fn spell(&self, mut names: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
         let is_exact = locked(&self.abilities).is_some_and(|(_, abilities)| abilities.case);
-        let is_excluded = |path: String| locked(&self.options).excluded.contains(&path);
+        let is_excluded = |path: String| locked(&self.options).selection.excluded.contains(&path);
         if is_exact || portable_path(&names.join(&b'/')).is_ok_and(is_excluded) {
             return names;
         }

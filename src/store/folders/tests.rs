@@ -68,6 +68,7 @@ impl Bench {
             receive_only: false,
             confirm_deletes: false,
             gitignore: false,
+            selection: Default::default(),
             create: true,
         };
         bench.store.add(&new).unwrap();

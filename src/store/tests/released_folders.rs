@@ -82,7 +82,7 @@ fn the_options_members_and_index_of_a_folder_are_read() {
     let options = store.options(&KEY.id());
     assert_eq!((options.paused, options.confirm_deletes), (false, true));
     assert_eq!(options.history_max_bytes, 1 << 20);
-    assert_eq!(options.excluded, ["raw".to_owned()].into());
+    assert_eq!(options.selection.excluded, ["raw".to_owned()].into());
     assert_eq!((&folder.members, &folder.readers), (&vec![ALICE], &vec![NodeId([0xb0; 32])]));
     let state = &folder.state;
     assert_eq!((state.tracked_since_ms, state.changes, state.digest), (1_000, 5, 6));

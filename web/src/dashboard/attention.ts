@@ -1,6 +1,7 @@
 // Decides what waits for the user, apart from problems. Knows neither the DOM nor the network.
 
 import { recentFailures } from "../files/failures";
+import { offerSize } from "../folders/words";
 import type { SentFile } from "../previews";
 import type { Conversation, Delivery, Folder, FolderOffer } from "../shapes";
 import type { State } from "../store";
@@ -58,7 +59,7 @@ export function attention({ state, folders, offers, conversations, preview, sent
     ...offers.map((offer): Item => ({
       kind: "offer",
       title: visible(offer.name, 80),
-      text: `${nameOf(offer.from)} wants to ${offer.encrypted ? "store an encrypted replica of this folder here" : "share this folder with you"}`,
+      text: `${nameOf(offer.from)} wants to ${offer.encrypted ? "store an encrypted replica of this folder here" : `share this folder with you${offer.upgrade ? "" : `: ${offerSize(offer)}`}`}`,
       remedies: [{ kind: "accept", offer, label: "Accept…" }, { kind: "decline", offer, label: "Decline" }],
     })),
     ...sent.filter(({ file_id: id }) => !state.files.has(id) && !started.has(id) && !handled.includes(id)).map((file): Item => ({

@@ -1,33 +1,40 @@
 // The file browser of a synced folder. It shows one page at a time, so the size of a directory does not matter.
 
-import { get, Refused } from "../api";
+import { get, post, Refused } from "../api";
 import { alertBox, button, h, keyed, setAttr, setText } from "../dom";
 import { failureOf } from "../failure";
 import { icon } from "../icons";
 import { addressOf, go, replace } from "../route";
 import { save } from "../save";
-import type { Folder, FolderEntry as Entry, FolderVersions } from "../shapes";
+import type { Folder, FolderListing, FolderVersions, ListedEntry as Entry } from "../shapes";
+import { attempt } from "../toast";
 import { count, size, time, visible } from "../words";
-import { openHistory, openVersions } from "./load";
+import { download, type Readable } from "./content";
+import { freePath, openHistory, openPreview, openVersions } from "./load";
 import { deletedFiles } from "./listing";
-import { unaskedLine } from "./words";
+import { Thumbnails } from "./thumbnails";
+import { placeWords, silentLine, unaskedLine } from "./words";
 
 const PAGE = 100;
 const TYPING_MS = 200;
+/** A larger picture is loaded only for its preview. */
+const THUMBNAIL_BYTES = 32 << 20;
+const SORTS = [["", "By name"], ["newest", "Newest first"], ["largest", "Largest first"]];
 
 interface Page {
   entries: Entry[];
-  total: number;
+  total: string;
   /** The cursor of the next page. */
   next?: string | null;
   note?: string;
 }
 
-/** What the address says. `deleted` is empty or "1". */
-type Place = Record<"folder" | "dir" | "search" | "after" | "deleted", string>;
+/** What the address says. `deleted` and `grid` are empty or "1". */
+const PARTS = ["folder", "dir", "search", "sort", "after", "deleted", "grid"] as const;
+type Place = Record<(typeof PARTS)[number], string>;
 
 const placeIn = (query: URLSearchParams): Place =>
-  Object.fromEntries(["folder", "dir", "search", "after", "deleted"].map((name) => [name, query.get(name) ?? ""])) as Place;
+  Object.fromEntries(PARTS.map((name) => [name, query.get(name) ?? ""])) as Place;
 
 export class FileBrowser {
   #place = placeIn(new URLSearchParams());
@@ -39,8 +46,12 @@ export class FileBrowser {
   /** The cursor of the previous page, for each page that was reached from here. */
   #previous = new Map<string, string>();
   #typing = 0;
+  #entries: Entry[] = [];
+  #thumbnails: Thumbnails | undefined;
   #crumbs = h("nav", { class: "crumbs", "aria-label": "Path" });
-  #search = h("input", { type: "search", name: "folder-search", placeholder: "Search this directory", "aria-label": "Search this directory", maxlength: 200 });
+  #search = h("input", { type: "search", name: "folder-search", placeholder: "Search the whole folder", "aria-label": "Search the whole folder", maxlength: 80 });
+  #sort = h("select", { name: "folder-sort", "aria-label": "Order", onchange: () => this.#go({ sort: this.#sort.value, after: "" }) }, ...SORTS.map(([value, words]) => h("option", { value }, words)));
+  #grid = button("Grid", "", () => this.#go({ grid: this.#place.grid ? "" : "1" }), { name: "grid" });
   #deleted = button("Deleted files", "", () => this.#go({ deleted: this.#place.deleted ? "" : "1", after: "" }), { name: "deleted" });
   #restore = button("Restore…", "", () => this.#folder && openHistory(this.#folder, () => this.#reload(), { path: this.#directory() }), { name: "restore-directory" });
   #problem = alertBox();
@@ -50,7 +61,7 @@ export class FileBrowser {
   #forward = button("Next", "", () => this.#turn(), { name: "next" });
   readonly element = h("section", { id: "browser", class: "stack", hidden: true },
     this.#crumbs,
-    h("div", { class: "filters" }, this.#search, this.#deleted, this.#restore),
+    h("div", { class: "filters" }, this.#search, this.#sort, this.#grid, this.#deleted, this.#restore),
     this.#problem,
     h("div", { class: "filters pager" }, this.#total, this.#back, this.#forward),
     this.#list);
@@ -73,7 +84,13 @@ export class FileBrowser {
     this.#loaded = "";
     this.element.hidden = !this.#place.folder;
     this.#search.value = this.#place.search;
+    this.#sort.value = this.#place.sort;
+    this.#sort.hidden = this.#place.deleted !== "";
+    this.#thumbnails?.stop();
+    this.#thumbnails = this.#place.grid ? new Thumbnails(this.#place.folder) : undefined;
+    this.#list.classList.toggle("grid", this.#place.grid !== "");
     this.#list.replaceChildren();
+    setAttr(this.#grid, "aria-pressed", String(this.#place.grid !== ""));
     setText(this.#total, "Loading…");
     setAttr(this.#deleted, "aria-pressed", String(this.#place.deleted !== ""));
   }
@@ -114,7 +131,7 @@ export class FileBrowser {
   /** Loads the list if it is out of date, one request at a time. */
   async #load(): Promise<void> {
     const place = this.#place;
-    const wanted = JSON.stringify([place, this.#folder?.changed_ms, this.#folder?.files]);
+    const wanted = JSON.stringify([place, this.#folder?.changed_ms, this.#folder?.files, this.#folder?.excluded, this.#folder?.included, this.#folder?.members?.map(({ presence }) => presence)]);
     if (this.#busy || !place.folder || wanted === this.#loaded) return;
     this.#busy = true;
     this.#loaded = wanted;
@@ -125,8 +142,7 @@ export class FileBrowser {
       // Tries again when kith is back.
       if (error instanceof Refused && error.problem.code === "unavailable") this.#loaded = "";
       if (place === this.#place) {
-        this.#show({ entries: [], total: 0 });
-        setText(this.#total, "");
+        this.#show({ entries: [], total: "" });
         this.#problem.append(failureOf(error));
       }
     }
@@ -134,45 +150,74 @@ export class FileBrowser {
     if (place !== this.#place) void this.#load();
   }
 
-  async #deletedPage({ folder, dir, search, after }: Place): Promise<Page> {
+  async #deletedPage({ folder, search, after }: Place): Promise<Page> {
     const { versions, more, unasked } = await get<FolderVersions>(`folders/versions?path=${encodeURIComponent(this.#directory())}`);
-    const all = deletedFiles(versions, folder, dir, search);
+    const all = deletedFiles(versions, folder, search);
     const start = Number(after) || 0;
     const cut = more ? "The history here is too long to list in full. Open a subdirectory, or use Restore… for all deleted files." : "";
-    return { entries: all.slice(start, start + PAGE), total: all.length, next: start + PAGE < all.length ? `${start + PAGE}` : null, note: `${cut} ${unaskedLine(unasked)}`.trim() };
+    return { entries: all.slice(start, start + PAGE), total: count(all.length, "deleted file"), next: start + PAGE < all.length ? `${start + PAGE}` : null, note: `${cut} ${unaskedLine(unasked)}`.trim() };
   }
 
   #show({ entries, total, next, note }: Page): void {
-    const { after, search, deleted } = this.#place;
+    const { after } = this.#place;
+    this.#entries = entries;
     this.#next = next ?? "";
     this.#problem.replaceChildren(note ? h("p", { class: "advice warning" }, note) : "");
     this.#back.hidden = this.#forward.hidden = !after && !next;
     this.#back.disabled = !after;
     this.#forward.disabled = !next;
     setText(this.#back, !after || this.#previous.has(after) ? "Previous" : "First page");
-    setText(this.#total, search ? count(total, "match", "matches") : count(total, deleted ? "deleted file" : "item"));
+    setText(this.#total, total);
     keyed(this.#list, entries, (entry) => JSON.stringify(entry), (entry) => this.#row(entry), () => undefined);
   }
 
-  #row({ name, path, kind, bytes, modified_ms: modified, conflict }: Entry): HTMLElement {
-    const { folder, deleted } = this.#place;
-    const relative = path.slice(folder.length + 1);
-    const label = visible(name, 300);
+  /** Opens a file, with the others of the page behind the arrow keys. */
+  #preview(relative: string): void {
+    const files = this.#entries.filter(({ kind }) => kind === "file");
+    const shown = files.map((file) => ({ ...file, ...readable(file), name: file.relative, about: this.#facts(file) }));
+    openPreview(this.#place.folder, shown, files.findIndex((file) => file.relative === relative));
+  }
+
+  #facts(entry: Entry): string {
+    const { kind, bytes, files, modified_ms: modified } = entry;
+    const extent = kind === "symlink" ? "symlink" : size(bytes);
+    if (this.#place.deleted) return `${extent} · deleted ${time(modified)}`;
+    const facts = kind === "directory" ? [files > 0 && extent, files > 0 && count(files, "file")] : [extent, time(modified)];
+    return [...facts, placeWords(entry)].filter(Boolean).join(" · ");
+  }
+
+  #row(entry: Entry): HTMLElement {
+    const { folder, dir, search, sort, deleted, grid } = this.#place;
+    const { relative, kind, here, sync, conflict } = entry;
+    const path = entry.path ?? "";
+    const label = visible(dir && (deleted || !search) ? relative.slice(dir.length + 1) : relative, 300);
     const isDirectory = kind === "directory";
-    const versions = (): unknown => this.#folder && openVersions(this.#folder, path, () => this.#reload());
-    return h("li", { "data-entry": visible(relative, 4096), "data-kind": kind },
-      icon(isDirectory ? "folders" : "files"),
-      h("span", { class: "what" },
-        isDirectory ? h("a", { class: "peer name", href: addressOf("folders", { folder, dir: relative }) }, label) : h("span", { class: "peer" }, label),
-        conflict && h("span", { class: "pill", "data-kind": "conflict" }, "conflict")),
-      !isDirectory && h("span", { class: "numbers" }, `${kind === "file" ? size(bytes) : "symlink"} · ${deleted && "deleted "}${time(modified)}`),
-      h("span", { class: "buttons" },
-        !isDirectory && button(deleted ? "Restore…" : "Versions", "small versions", versions),
-        !deleted && kind !== "symlink" && button("Download", "small save", () => save(path, label, isDirectory))));
+    const hasPicture = entry.media_type?.startsWith("image/") && entry.bytes <= THUMBNAIL_BYTES;
+    const picture = grid && h("span", { class: "picture" }, icon(isDirectory ? "folders" : "files"), hasPicture && this.#thumbnails?.add(h("img", { alt: "", decoding: "async" }), readable(entry)));
+    const name = isDirectory
+      ? h("a", { class: "peer name", href: addressOf("folders", { folder, dir: relative, sort, grid }) }, picture, label)
+      : kind === "file" ? h("button", { type: "button", class: "link peer name", onclick: () => this.#preview(relative) }, picture, label) : h("span", { class: "peer" }, picture, label);
+    const reload = (): void => this.#reload();
+    const mayChoose = !deleted && sync !== "ignored";
+    const mayDownload = !deleted && (kind === "file" || (isDirectory && here === "all"));
+    return h("li", { "data-entry": visible(relative, 4096), "data-kind": kind, "data-here": deleted ? "" : here },
+      !grid && icon(isDirectory ? "folders" : "files"),
+      h("span", { class: "what" }, name, conflict && h("span", { class: "pill", "data-kind": "conflict" }, "conflict")),
+      h("span", { class: "numbers" }, this.#facts(entry)),
+      !grid && h("span", { class: "buttons" },
+        mayChoose && sync !== "synced" && button("Keep here", "small keep", () => attempt(post("folders/include", { path }), () => `${label} is synced from now on`).then(reload)),
+        mayChoose && entry.here_bytes > 0 && !!this.#folder?.members?.length && button("Free…", "small free", () => freePath(entry, reload)),
+        !isDirectory && button(deleted ? "Restore…" : "Versions", "small versions", () => this.#folder && openVersions(this.#folder, path, reload)),
+        mayDownload && button("Download", "small save", () => (here === "none" ? download(folder, entry) : save(path, label, isDirectory)))));
   }
 }
 
-function filesPage({ folder, dir, search, after }: Place): Promise<Page> {
-  const query = Object.entries({ folder, dir, search, after, limit: `${PAGE}` }).filter(([, value]) => value);
-  return get<Page>(`folders/files?${new URLSearchParams(query)}`);
+/** A file on this disk is read as it is there. */
+const readable = ({ path, content, here }: Entry): Readable => ({ path, content: here === "none" ? content : null });
+
+async function filesPage({ folder, dir, search, sort, after }: Place): Promise<Page> {
+  const query = Object.entries({ folder, dir: search ? "" : dir, search, sort, after, limit: `${PAGE}` }).filter(([, value]) => value);
+  const { entries, next, files, bytes, here_bytes: here, unasked } = await get<FolderListing>(`folders/listing?${new URLSearchParams(query)}`);
+  const total = [`${count(files, "file")}${search ? " found" : ""}`, size(bytes), here < bytes && `${size(here)} on this device`];
+  return { entries, next, total: total.filter(Boolean).join(" · "), note: unasked.length ? `${silentLine(unasked)} Files may be missing from this list.` : "" };
 }

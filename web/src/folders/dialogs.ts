@@ -2,3 +2,5 @@
 
 export { openHistory, openLog, openVersions } from "./history";
 export { openSharing, sendTicket, shareWithDevice } from "./sharing";
+export { addTree, freePath } from "./choosing";
+export { openPreview } from "./preview";

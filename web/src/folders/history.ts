@@ -8,6 +8,7 @@ import { failureOf } from "../failure";
 import type { AskRestore, Folder, FolderChange, FolderLog, FolderVersions, PathVersion, Restored } from "../shapes";
 import { said } from "../toast";
 import { size, time, visible } from "../words";
+import { openPreview } from "./preview";
 import { localInput, pathIn, restoreLine, unaskedLine, versionLine } from "./words";
 
 const LOG_LIMIT = 200;
@@ -103,7 +104,9 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", fi
 
   function versionRow(version: PathVersion): HTMLElement {
     const onclick = (): void => restore({ path: `${folder.path}/${version.path}`, version: version.number, ...target() });
-    return row(file ? "" : version.path, versionLine(version), version.number > 0 && button("Save a copy…", "small copy", () => saveCopy(folder, version)),
+    const shown = { ...version, name: version.path, about: versionLine(version), path: `${folder.path}/${version.path}` };
+    return row(file ? "" : version.path, versionLine(version), !!version.content && button("View", "small view", () => openPreview(folder.path, [shown], 0)),
+      version.number > 0 && button("Save a copy…", "small copy", () => saveCopy(folder, version)),
       version.number > 0 && button("Restore", "small restore", onclick));
   }
 

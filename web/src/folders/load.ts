@@ -1,4 +1,4 @@
-// Loads the dialogs for history and sharing on demand.
+// Loads the dialogs for history, sharing, previews and choices on demand.
 
 import { failed } from "../toast";
 
@@ -12,3 +12,6 @@ export const openVersions = onDemand((dialogs) => dialogs.openVersions);
 export const openSharing = onDemand((dialogs) => dialogs.openSharing);
 export const sendTicket = onDemand((dialogs) => dialogs.sendTicket);
 export const shareWithDevice = onDemand((dialogs) => dialogs.shareWithDevice);
+export const addTree = onDemand((dialogs) => dialogs.addTree);
+export const freePath = onDemand((dialogs) => dialogs.freePath);
+export const openPreview = onDemand((dialogs) => dialogs.openPreview);

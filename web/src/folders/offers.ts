@@ -3,12 +3,17 @@
 import { post } from "../api";
 import { browseButton, home } from "../browse";
 import { type Field, formDialog, textIn } from "../dialog";
-import { button, h, keyed } from "../dom";
+import { button, h, keyed, partOf } from "../dom";
 import { withReplicas } from "../replicas/load";
 import type { AcceptedFolders, FolderOffer } from "../shapes";
 import { attempt, noted, said } from "../toast";
 import { count, nameOf, short, visible } from "../words";
 import { RECEIVE_ONLY } from "./actions";
+import { Choice } from "./choice";
+import { addTree } from "./load";
+import { offerSize } from "./words";
+
+const ON_DEMAND: Field = { name: "on_demand", label: "Download nothing yet; choose in the file browser", kind: "check" };
 
 export const directoryField = (name: string, label: string): Field =>
   ({ name, label, hint: "~/Sync", required: true, max: 4096, beside: browseButton({ title: "Choose a directory", folders: true }) });
@@ -49,7 +54,7 @@ export class FolderOffers {
         h("strong", { class: "peer name" }, name),
         button("Accept…", "small primary accept", () => this.accept(offer)),
         button("Decline", "small decline", () => this.decline(offer))),
-      h("p", { class: "numbers peer" }, `from ${nameOf(offer.from)} (${short(offer.from.id)}) · ${access}`));
+      h("p", { class: "numbers peer" }, `from ${nameOf(offer.from)} (${short(offer.from.id)}) · ${access}${offer.encrypted || offer.upgrade ? "" : ` · ${offerSize(offer)}`}`));
   }
 
   decline({ id, name }: FolderOffer): void {
@@ -62,18 +67,24 @@ export class FolderOffers {
     const words = upgrade ? "Changes made here are then sent to all devices." : "The directory is created if it is missing.";
     const merge: Field = { name: "merge", label: `Merge with files that are already there${readOnly ? "" : ", and send them to all devices"}`, kind: "check" };
     const fields = upgrade ? [] : [directoryField("path", "Directory"), merge, ...(readOnly ? [] : [RECEIVE_ONLY])];
+    const choice = new Choice();
     const dialog = formDialog(`Accept ${visible(name, 80)}`, words, fields, "Accept", async (data) => {
-      const place = upgrade ? {} : { path: textIn(data, "path"), merge: data.has("merge") };
+      const place = upgrade ? {} : { path: textIn(data, "path"), merge: data.has("merge"), ...choice.request() };
       report(await post<AcceptedFolders>("folders/accept", { offer: id, ...place, receive_only: data.has("receive_only") }));
       this.changed();
     }, "accept folder");
-    if (!upgrade) propose(dialog, `/${name}`);
+    if (upgrade) return;
+    propose(dialog, `/${name}`);
+    const tree = h("div", { class: "stack choice" });
+    partOf(dialog, ".field").after(tree);
+    addTree(tree, id, dialog.querySelector("input") as HTMLInputElement, choice);
   }
 
   #acceptAll(): void {
-    const fields = [directoryField("parent", "Parent directory"), RECEIVE_ONLY];
-    const dialog = formDialog(`Accept ${count(this.#offers.length, "folder")}`, "Each folder gets a new directory with its name.", fields, "Accept all", async (data) => {
-      report(await post<AcceptedFolders>("folders/accept-all", { parent: textIn(data, "parent"), receive_only: data.has("receive_only") }));
+    const fields = [directoryField("parent", "Parent directory"), ON_DEMAND, RECEIVE_ONLY];
+    const sizes = this.#offers.filter((offer) => !offer.encrypted && !offer.upgrade).map((offer) => `${visible(offer.name, 80)}: ${offerSize(offer)}.`);
+    const dialog = formDialog(`Accept ${count(this.#offers.length, "folder")}`, `Each folder gets a new directory with its name. ${sizes.join(" ")}`, fields, "Accept all", async (data) => {
+      report(await post<AcceptedFolders>("folders/accept-all", { parent: textIn(data, "parent"), on_demand: data.has("on_demand"), receive_only: data.has("receive_only") }));
       this.changed();
     }, "accept folders");
     propose(dialog, "");

@@ -1,6 +1,6 @@
 // Texts about synced folders. All text of peers goes through `visible`.
 
-import type { Folder, FolderMember, MemberProgress, PathVersion, ReplicaDetails, Restored, Reverted } from "../shapes";
+import type { Folder, FolderMember, FolderOffer, Freed, ListedEntry, MemberProgress, PathVersion, ReplicaDetails, Restored, Reverted, UnaskedMember } from "../shapes";
 import { withUnit } from "../units";
 import { ago, count, nameOf, size, time, visible } from "../words";
 
@@ -65,6 +65,30 @@ export function versionLine(version: PathVersion): string {
 
 export const unaskedLine = (members: FolderMember[] = []): string =>
   members.length ? `Could not ask ${members.map((member) => nameOf(member)).join(", ")}; more versions may exist there.` : "";
+
+/** Why members have not helped. */
+export const silentLine = (members: readonly UnaskedMember[]): string => members.map((member) => `${nameOf(member)} ${member.why}.`).join(" ");
+
+/** Where an entry is, unless it is simply synced. */
+export function placeWords({ here, here_bytes: bytes, holders, sync }: ListedEntry): string {
+  if (here === "none") return `on ${holders.map((holder) => nameOf(holder)).join(", ")}`;
+  if (here === "some") return `${size(bytes)} here`;
+  return sync === "excluded" || sync === "ignored" ? `${sync}, not synced` : "";
+}
+
+/** The size of an offered folder, beside the free space in the home directory. */
+export const offerSize = ({ size: told, free_bytes: free }: FolderOffer): string =>
+  told ? `${told.whole ? "" : "at least "}${size(told.bytes)}${typeof free === "number" ? ` (${size(free)} free)` : ""}` : "size unknown";
+
+/** What was freed, and what stays. */
+export const freedLines = ({ files, bytes, single, kept, kept_files: staying, unasked, stopped }: Freed): string[] => [
+  `Freed ${size(bytes)} in ${count(files, "file")}.`,
+  ...single.map((one) => `Only one confirmed copy remains of ${count(one.files, "file")}, on ${nameOf(one)}.`),
+  stopped ? `Not all files were checked: ${visible(stopped, 300)}.` : "",
+  silentLine(unasked),
+  staying ? `${count(staying, "file")} must stay:` : "",
+  ...kept.slice(0, EDITS_NAMED).map(({ path, why }) => `${visible(path, 200)}: ${visible(why, 200)}`),
+].filter(Boolean);
 
 /** The result of a restore, or its plan. */
 export function restoreLine(report: Restored, preview: boolean): string {

@@ -5,7 +5,7 @@ import type { App } from "../app";
 import { button, h, keyed, muted, setAttr, setText } from "../dom";
 import { failureOf } from "../failure";
 import { type Action, addFolder, exclude, leave, move, options, pause, purge, rescan, resume, wait } from "../folders/actions";
-import { FileBrowser } from "../folders/browser";
+import type { FileBrowser } from "../folders/browser";
 import type { Run } from "../folders/fixes";
 import { openHistory, openLog, openSharing, sendTicket } from "../folders/load";
 import { FolderOffers } from "../folders/offers";
@@ -39,7 +39,8 @@ export function foldersPanel(app: App, folders: Polled<Folders>): Panel {
   const hosted = h("div", { class: "list hosted" });
   const none = hint("No synced folders yet. Add one to keep it in sync across your devices, with a history of changed and deleted files.");
   const offers = new FolderOffers(changed);
-  const browser = new FileBrowser(changed);
+  let browser: FileBrowser | undefined;
+  let address = new URLSearchParams();
   const overview = h("div", {},
     h("div", { class: "buttons above" },
       button("Add folder…", "primary", () => addFolder(changed), { name: "add-folder" }),
@@ -47,14 +48,26 @@ export function foldersPanel(app: App, folders: Polled<Folders>): Panel {
     offers.element, none, list, hosted);
   /** The folder whose details the address asks for. */
   let expanded: string | null = null;
+  const element = h("div", {}, overview);
+  /** The browser's code is loaded when it is first opened. */
+  async function loadBrowser(): Promise<void> {
+    const { FileBrowser } = await import("../folders/browser");
+    if (browser) return;
+    browser = new FileBrowser(changed);
+    element.append(browser.element);
+    browser.open(address);
+    if (folders.value) browser.update(folders.value.folders);
+  }
   return {
     name: "folders",
     title: "Folders",
-    element: h("div", {}, overview, browser.element),
+    element,
     open: (query) => {
       overview.hidden = query.has("folder");
       expanded = query.get("details");
-      browser.open(query);
+      address = query;
+      if (browser) browser.open(query);
+      else if (overview.hidden) loadBrowser().catch(failed);
     },
     update: (state, before) => {
       // The status comes every 2 seconds.
@@ -73,7 +86,7 @@ export function foldersPanel(app: App, folders: Polled<Folders>): Panel {
         item.scrollIntoView();
       });
       expanded = null;
-      if (!before || state === before) browser.update(rows);
+      if (!before || state === before) browser?.update(rows);
     },
   };
 }

@@ -104,7 +104,7 @@ pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
         })?;
         let ticket =
             FolderTicket { key, name: Text::first_of("folder"), hints: Default::default() };
-        let mode = FolderMode { receive_only: false, confirm_deletes: false, gitignore: false };
+        let mode = FolderMode::default();
         membership::join(&client, &ticket.to_string(), &args.dir, mode)?;
         let was_unfinished = Unfinished::end(&args.dir)
             .map_err(|error| failure(&error.to_string(), "repeat this command"))?;

@@ -127,6 +127,10 @@ pub fn joined(text: &str) -> String {
 /// Converts a name for comparisons. Upper and lower case become equal. An accented letter becomes one character, even
 /// if it was written as a letter and its accent.
 pub fn folded(name: &str) -> String {
+    // A search folds every name of a folder.
+    if name.is_ascii() {
+        return name.to_ascii_lowercase();
+    }
     name.nfc().flat_map(char::to_uppercase).flat_map(char::to_lowercase).nfc().collect()
 }
 

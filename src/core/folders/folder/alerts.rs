@@ -180,6 +180,17 @@ impl Alerts {
         }
     }
 
+    /// Counts a member's file that this device does not keep. A deleted one may have moved there.
+    pub fn count_unselected(&mut self, path: &str, entry: &Entry, turn: &Turn) {
+        // Old files come again on each link, and explain nothing.
+        if let Some(burst) = self.remote.get_mut(&entry.by)
+            && entry.kind.has_content()
+            && burst.authored_ms.abs_diff(entry.version.latest()) <= SETTLED_WITHIN_MS
+        {
+            burst.arrived(path, &entry.kind, true, turn.now);
+        }
+    }
+
     /// Whether the changes on this disk are a mass change that nothing explains.
     pub fn is_alarming(&mut self, folder: &FolderView) -> bool {
         self.local.as_mut().is_some_and(|burst| {

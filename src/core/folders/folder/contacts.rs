@@ -198,6 +198,7 @@ impl Folder {
             || lost().filter_map(|(path, _)| Some((path, self.wants.last_trouble(path)?)));
         let failing = troubles().count();
         let unfitting = lost().filter(|(path, _)| self.wants.unfitting().contains(*path)).count();
+        let unfitting_bytes = if unfitting > 0 { self.wants.bytes() } else { 0 };
         let troubles = troubles().take(PATHS_SHOWN).map(|(path, why)| (path.clone(), why.into()));
         let troubles = troubles.collect();
         let unsent =
@@ -215,7 +216,7 @@ impl Folder {
             contact.interrupted(exchanged, turn.now);
             contact.owed = held + unsent as usize;
             (contact.failing, contact.troubles) = (failing, troubles);
-            contact.unfitting = unfitting;
+            (contact.unfitting, contact.unfitting_bytes) = (unfitting, unfitting_bytes);
         }
     }
 
@@ -250,6 +251,17 @@ impl Folder {
         remembered
             .map(|(_, contact)| contact.unfitting)
             .fold(self.wants.unfitting().len(), usize::max)
+    }
+
+    /// The size of all files that are still to come, if any of them finds the disk full.
+    pub(super) fn unfitting_bytes(&self) -> u64 {
+        if self.unfitting() == 0 {
+            return 0;
+        }
+        let apart = self.contacts.iter().filter(|(id, contact)| {
+            !contact.troubles.is_empty() && !self.members.get(id).is_some_and(Member::has_exchanged)
+        });
+        apart.map(|(_, contact)| contact.unfitting_bytes).fold(self.wants.bytes(), u64::max)
     }
 
     /// Whether a member has no link, but is reachable and opens one when it has a change.

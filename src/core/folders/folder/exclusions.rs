@@ -62,7 +62,10 @@ pub(super) struct Exclusions {
 }
 
 fn excluded<'a>(folder: &FolderView<'a>) -> Option<&'a BTreeSet<String>> {
-    folder.conditions.map(|conditions| &conditions.filter.excluded).filter(|all| !all.is_empty())
+    folder
+        .conditions
+        .map(|conditions| &conditions.filter.selection.excluded)
+        .filter(|all| !all.is_empty())
 }
 
 /// The new name of a directory, if a path at or below it has been renamed with it.

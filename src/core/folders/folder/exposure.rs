@@ -67,6 +67,11 @@ impl Exposure {
         }
     }
 
+    /// A file may have no other copy any more.
+    pub fn doubt(&mut self, path: &FolderPath, turn: &Turn) {
+        self.unconfirmed.add(path, turn.unix_ms, turn.now);
+    }
+
     /// The state of a path has come from another device, or the path has left the folder.
     pub fn forget(&mut self, path: &str) {
         self.unconfirmed.remove(path);
@@ -324,6 +329,6 @@ fn copies(row: &FolderRow, folder: &FolderView) -> u32 {
         && row.wanted == 0
         && row.holds.is_empty()
         && row.local.count == 0
-        && folder.conditions.is_none_or(|conditions| conditions.filter.excluded.is_empty());
+        && folder.conditions.is_none_or(|conditions| !conditions.filter.selection.is_partial());
     others.count() as u32 + u32::from(is_complete)
 }

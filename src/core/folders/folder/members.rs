@@ -256,8 +256,7 @@ impl Folder {
             wanted: count(self.wanted_here().max((self.phase == Phase::Starting).into())),
             failing: count(self.wants.troubles().len()),
             differing: count(self.index.strays().len()),
-            partial: self.declines
-                || self.conditions.iter().any(|known| !known.filter.excluded.is_empty()),
+            partial: self.is_partial(),
             ..Progress::default()
         };
         self.news.set_status((progress.differing, progress.partial));

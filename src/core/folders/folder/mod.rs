@@ -1,7 +1,7 @@
 //! One folder: its index, its members, and the work between the two and the disk.
 //!
 //! - `scanning` runs the scans, and `publisher` turns what they find into entries, or holds it.
-//! - `access` applies the member list, and `writers` tracks who has which key.
+//! - `access` applies the member list, `writers` tracks who has which key, and `holding` who has which files.
 //! - `members` exchanges entries with linked members, and `contacts` decides when the others need a link.
 //! - `puller` brings their changes to this disk, with `fetcher` for the content and `conflicts` for what loses.
 //! - `removals` reports what removed nodes have changed, and `upkeep` removes what is not needed
@@ -28,6 +28,7 @@ mod damage;
 mod exclusions;
 mod exposure;
 mod fetcher;
+mod holding;
 mod members;
 mod moves;
 mod publisher;

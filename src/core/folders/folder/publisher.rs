@@ -164,7 +164,8 @@ impl Folder {
         if row.as_ref().map_or(!seen.kind.is_live(), |row| is_unchanged(row, &seen)) {
             return row.map_or((), |row| self.found_unchanged(&path, row, stamp, ripe, turn));
         }
-        if self.view().is_ignored(&path, seen.kind == Kind::Directory) {
+        let is_directory = seen.kind == Kind::Directory;
+        if self.conditions.iter().any(|known| known.filter.ignores(&path, is_directory)) {
             return row.map_or((), |_| self.park(&path, turn));
         }
         if let Some(row) = &row

@@ -37,6 +37,9 @@ impl Folder {
             self.declines |= entry.kind.has_content() && !is_git_lock(path);
             if may_rename {
                 self.exclusions.note_ignored(path, &entry, &view!(self));
+                if !self.view().is_ruled_out(path, false) {
+                    self.alerts.count_unselected(path, &entry, turn);
+                }
             }
             return;
         }

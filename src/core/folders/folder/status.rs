@@ -58,6 +58,8 @@ impl Folder {
             members,
             failing,
             unfitting: self.unfitting().min(failing),
+            unfitting_bytes: self.unfitting_bytes(),
+            usable_bytes: 0,
             unreadable: self.schedule.setbacks.unreadable(),
             uncopyable: self.schedule.setbacks.uncopyable(),
             stalled: false,

@@ -73,8 +73,14 @@ impl<'a> FolderView<'a> {
         matches!(self.phase, Phase::Starting | Phase::Running)
     }
 
+    /// Whether the members' state of a path is not taken.
     pub fn is_ignored(&self, path: &str, directory: bool) -> bool {
-        self.conditions.is_some_and(|conditions| conditions.filter.ignores(path, directory))
+        self.conditions.is_some_and(|known| known.filter.declines(path, directory, self.index))
+    }
+
+    /// Whether that is so whatever the user selects.
+    pub fn is_ruled_out(&self, path: &str, directory: bool) -> bool {
+        self.conditions.is_some_and(|known| known.filter.rules_out(path, directory))
     }
 
     /// The most that another node may do. While this node is excluded, it deals with nobody.

@@ -204,6 +204,11 @@ impl Wants {
         self.len() - self.troubles.len()
     }
 
+    /// The size of all wanted files.
+    pub fn bytes(&self) -> u64 {
+        self.all.values().map(|want| want.entry.kind.bytes()).sum()
+    }
+
     pub fn active(&self) -> usize {
         self.active
     }

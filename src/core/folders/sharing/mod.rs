@@ -13,6 +13,7 @@ mod book;
 mod plan;
 mod recipient;
 mod sender;
+mod sizes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,6 +22,8 @@ pub use self::book::{Offer, OfferReply, Received, Share, ShareBook, ShareState, 
 pub use self::plan::{Grant, RoleChange, SharePlan};
 pub use self::recipient::{FALLBACK_NAME, OFFERS_PER_SENDER, OfferRow, directory_name};
 pub use self::sender::ShareRow;
+pub use self::sizes::FolderSize;
+use self::sizes::Sizes;
 use super::contact::Sighting;
 use super::event::Effect;
 use super::folder::{Folder, own_role};
@@ -116,7 +119,7 @@ pub enum ShareError {
     NoOffer,
 }
 
-/// What the offers depend on.
+/// What offers and browsing depend on.
 pub(super) struct Surroundings<'a> {
     pub me: NodeId,
     pub now: Time,
@@ -128,7 +131,7 @@ pub(super) struct Surroundings<'a> {
 
 impl Surroundings<'_> {
     /// Whether neither this node nor the other one is excluded from a folder.
-    fn allows(&self, node: &NodeId, folder: &FolderId) -> bool {
+    pub fn allows(&self, node: &NodeId, folder: &FolderId) -> bool {
         self.access.folder_role(&folder.0, node) != FolderRole::Excluded
             && own_role(self.access, folder, &self.me) != FolderRole::Excluded
     }
@@ -184,6 +187,7 @@ pub(super) struct Sharing {
     refresh: BTreeSet<NodeId>,
     /// Answers that are sent once everything is saved.
     answers: BTreeMap<(NodeId, FolderId, bool), FolderFrame>,
+    pub sizes: Sizes,
 }
 
 impl Sharing {
@@ -209,6 +213,7 @@ impl Sharing {
 
     pub fn linked(&mut self, peer: NodeId) {
         self.refresh.insert(peer);
+        self.sizes.linked(&peer);
     }
 
     pub fn access_changed(&mut self, peers: &Peers) {
@@ -273,6 +278,7 @@ impl Sharing {
     /// Saves what has changed, and sends what is due once it is saved.
     pub fn settle(&mut self, around: &Surroundings, rng: &mut SeededRng, out: &mut Vec<Effect>) {
         self.refresh.retain(|node| around.peers.contains_key(node));
+        self.sizes.settle(&self.book, around, out);
         self.paused_until.take_if(|until| *until <= around.now);
         if self.loaded != Some(Ok(())) || self.saving.is_some() || self.paused_until.is_some() {
             return;
@@ -336,7 +342,7 @@ impl Sharing {
         let times = self.awaited.values().flat_map(|attempts| {
             [attempts.last.map(|last| last + ANSWER_TAKES), Some(attempts.due())]
         });
-        times.chain([self.paused_until]).flatten().filter(|at| *at > now).min()
+        times.chain([self.paused_until, self.sizes.due]).flatten().filter(|at| *at > now).min()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Offer, OfferReply, Received, ShareError, Sharing, Surroundings, of_node};
+use super::{FolderSize, Offer, OfferReply, Received, ShareError, Sharing, Surroundings, of_node};
 use crate::folders::frame::FolderFrame;
 use crate::folders::{FolderId, Folders};
 use crate::mesh::NodeId;
@@ -24,6 +24,8 @@ pub struct OfferRow {
     pub offer: Offer,
     /// Whether this node has the folder with the `Read` key, and the offer has the `Write` key.
     pub upgrade: bool,
+    /// The size of the folder, if the sender has told it since this node has started.
+    pub size: Option<FolderSize>,
 }
 
 /// The directory name for an offered folder. It is a single, visible name, so that a sender can neither leave the parent
@@ -46,7 +48,9 @@ impl Folders {
             let best = rows.get(id).map(|row| row.offer.key).or(here);
             let better = best.is_none_or(|key| offer.key.writes() && !key.writes());
             if better && *reply == OfferReply::Pending {
-                let row = OfferRow { from: *from, offer: offer.clone(), upgrade: here.is_some() };
+                let size = self.sharing.sizes.heard.get(&(*from, *id)).copied();
+                let row =
+                    OfferRow { from: *from, offer: offer.clone(), upgrade: here.is_some(), size };
                 rows.insert(*id, row);
             }
         }

@@ -28,10 +28,10 @@ const CORRUPT: &str = "its new version is a corrupt database, so the sound one s
 
 /// The programs that use the files of a folder. They are looked up when they are first needed.
 #[derive(Default)]
-pub(super) struct Programs(OnceCell<Vec<OpenFile>>);
+pub(in crate::store::folders) struct Programs(OnceCell<Vec<OpenFile>>);
 
 /// A regular file that is about to be replaced, moved or deleted.
-pub(super) struct Outgoing {
+pub(in crate::store::folders) struct Outgoing {
     file: File,
     /// A reader of a database would combine the old file with the log of the new one.
     tolerate: Tolerate,

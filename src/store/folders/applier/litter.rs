@@ -23,7 +23,7 @@ pub(super) fn sweep(root: &Root, path: &str) -> io::Result<bool> {
             let path = format!("{path}/{name}");
             is_cache(name)
                 && filter.ignores(&path, false)
-                && !filter.excluded.iter().any(|kept| is_within(kept, &path))
+                && !filter.selection.excluded.iter().any(|kept| is_within(kept, &path))
         })
     };
     if !names.iter().all(is_disposable) {

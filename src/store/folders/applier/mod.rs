@@ -17,7 +17,7 @@ use std::io;
 
 use std::sync::Arc;
 
-use self::in_use::Programs;
+pub(super) use self::in_use::{Outgoing, Programs};
 use self::journal::Planned;
 pub(super) use self::journal::Unfinished;
 use self::rename::Route;
@@ -59,7 +59,7 @@ struct Done {
 
 /// Why a change was not made.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+pub(super) enum Failure {
     #[error("the file has changed")]
     Changed,
     #[error("{0}")]
@@ -299,7 +299,7 @@ impl<'a> Applier<'a> {
         let _applying = locked(&site.applying);
         // A folder that cannot be opened is stopped by its next scan.
         let Ok(root) = Root::open(site) else { return };
-        for path in directories.iter().filter(|path| !root.conditions.filter.ignores(path, true)) {
+        for path in directories.iter().filter(|path| !root.conditions.filter.skips(path, true)) {
             let (above, name) = split(path);
             let remove = || root.place(above)?.dir.remove_dir(&real(name));
             match remove()

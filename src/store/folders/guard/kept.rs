@@ -25,7 +25,7 @@ impl Site {
     /// Whether a withheld or excluded path is at or below a path, or replaced rules apply there.
     pub(super) fn needs_mark(&self, guard: &Guard, path: &str) -> bool {
         within(&guard.saved.withheld, path).next().is_some()
-            || within(&locked(&self.options).excluded, path).next().is_some()
+            || within(&locked(&self.options).selection.excluded, path).next().is_some()
             || guard.privacy.files.has_outgoing(path)
     }
 
@@ -125,14 +125,14 @@ impl Site {
 
     fn withhold_moved(&self, guard: &mut Guard, from: &str, to: &str) {
         let mut kept = BTreeSet::from_iter(within(&guard.saved.withheld, from).cloned());
-        kept.extend(within(&locked(&self.options).excluded, from).cloned());
+        kept.extend(within(&locked(&self.options).selection.excluded, from).cloned());
         let vacated = matches!(self.stat(from), Ok(None));
         for old in kept {
             let new = format!("{to}{}", &old[from.len()..]);
             if matches!(self.stat(&new), Ok(None)) {
                 continue;
             }
-            let is_excluded = locked(&self.options).excluded.contains(&new);
+            let is_excluded = locked(&self.options).selection.excluded.contains(&new);
             let withheld = &mut guard.saved.withheld;
             // An editor that renames a file itself is about to write a new one in its place.
             if vacated && old != from {

@@ -48,7 +48,7 @@ impl Site {
         guard.privacy.serial = serial;
         guard.privacy.ignoring.gitignore |= ignoring.gitignore;
         guard.privacy.files.catch_up(files);
-        let known = locked(&self.options).excluded.clone();
+        let known = locked(&self.options).selection.excluded.clone();
         let is_valid = |path: &&String| check_path(path).is_ok();
         // The deletion of excluded files that are gone is held instead.
         let forgotten = record.excluded.difference(&known).filter(is_valid);
@@ -72,7 +72,7 @@ impl Site {
         {
             return Ok(());
         }
-        let excluded = locked(&self.options).excluded.clone();
+        let excluded = locked(&self.options).selection.excluded.clone();
         let record = Record {
             folder: self.id,
             excluded,

@@ -30,7 +30,7 @@ pub(in crate::store::folders) struct Replaced {
 impl Replaced {
     /// Whether only replaced rules ignore a path.
     pub fn cover(&self, path: &str, directory: bool) -> bool {
-        self.with_replaced.ignores(path, directory) && !self.current.ignores(path, directory)
+        self.with_replaced.skips(path, directory) && !self.current.skips(path, directory)
     }
 }
 

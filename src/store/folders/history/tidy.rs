@@ -392,6 +392,7 @@ impl History<'_> {
             self.tidy_all(self.cap(dir)?, shortfall()?, false)?;
         }
         let missing = shortfall()?;
+        *locked(&site.usable_bytes) = dir.space()?.usable();
         let mut ledger = locked(&site.history.ledger);
         if missing == 0 {
             return Ok(());

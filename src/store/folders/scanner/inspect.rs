@@ -193,7 +193,8 @@ impl Inspector<'_> {
         if filter.ignores(path, row.as_ref().is_some_and(|row| row.entry.kind == Kind::Directory)) {
             return Ok(Step::Done(Outcome::Unreported));
         }
-        let located = self.locate(path)?.filter(|(_, meta)| !filter.ignores(path, meta.is_dir()));
+        let located =
+            self.root.locate(path)?.filter(|(_, meta)| !filter.ignores(path, meta.is_dir()));
         if let Some((place, meta)) = &located {
             let name = split(path).1;
             let closed = (target.notice.verify && may_be_database(meta.bytes)).then_some(name);
@@ -302,19 +303,6 @@ impl Inspector<'_> {
                     .is_ok_and(|after| after.saturating_sub(before) >= REMOVED_IN_SAMPLE)
             })
         })
-    }
-
-    /// The directory and the metadata of a path, if anything is there.
-    fn locate(&self, path: &str) -> io::Result<Option<(Arc<Place>, Meta)>> {
-        let (above, name) = split(path);
-        let name = real(name);
-        let located = unless_gone(
-            self.root.place(above).and_then(|place| Ok((place.dir.stat(&name)?, place))),
-        )?;
-        match located {
-            Some((meta, place)) if self.root.is_listed(&place, &name)? => Ok(Some((place, meta))),
-            _ => self.root.check_mounted(path).map(|()| None),
-        }
     }
 
     fn skip(&self, path: &str, why: &str) -> Outcome {

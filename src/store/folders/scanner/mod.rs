@@ -5,6 +5,7 @@ mod inspect;
 mod lists;
 mod lookalikes;
 mod privacy;
+mod unselected;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -132,6 +133,7 @@ impl<'a> Scanner<'a> {
         let unaware = full && scanner.replaced.is_none();
         if full {
             site.skipped.end_scan();
+            site.unselected.end_scan();
             scanner.withhold()?;
         }
         scanner.send(Vec::new())?;
@@ -185,6 +187,7 @@ impl<'a> Scanner<'a> {
 
     fn survey_all(&mut self) -> Result<(), Stop> {
         self.site().skipped.begin_scan();
+        self.site().unselected.begin_scan();
         self.loaded = Ok(Some(String::new()));
         self.observe_known_rules("");
         self.walk(&self.root.top.clone());
@@ -199,7 +202,7 @@ impl<'a> Scanner<'a> {
     fn survey_unnoticed(&mut self, max_age: Duration) {
         let mounts = locked(&self.site().guard).saved.anchors.mounts_within("");
         for mount in mounts {
-            if self.root.conditions.filter.ignores(&mount, true) {
+            if self.root.conditions.filter.skips(&mount, true) {
                 self.site().change_anchors(|anchors, _| anchors.forget_mount(&mount));
             } else if let Err(error) = self.root.place(&mount) {
                 log::debug!("cannot enter {mount}: {error}");
@@ -213,6 +216,7 @@ impl<'a> Scanner<'a> {
         let mut observed = Observed::new();
         for Target { path, notice, force } in targets {
             self.site().skipped.forget(&self.site().path(&path));
+            self.site().unselected.forget(&self.site().path(&path));
             if path.ends_with(".lock") && is_git_lock(&path) {
                 self.clear_lock(&path);
             }
@@ -225,7 +229,7 @@ impl<'a> Scanner<'a> {
                 });
                 self.load_stamps(&path)?;
                 match self.root.place(&path) {
-                    Ok(_) if self.root.conditions.filter.ignores(&path, true) => {}
+                    Ok(_) if self.root.conditions.filter.skips(&path, true) => {}
                     Ok(place) => self.walk(&place),
                     Err(error) if is_gone(&error) => {
                         self.site().shared.watcher.forget(&self.site().path(&path));
@@ -238,6 +242,7 @@ impl<'a> Scanner<'a> {
                 }
                 walked.insert(path.clone());
             }
+            self.report_unselected(&path);
             self.changed.insert(&path, (notice, force));
             self.add_database_of(&path);
         }
@@ -259,7 +264,7 @@ impl<'a> Scanner<'a> {
         let filter = &self.root.conditions.filter;
         let applies = name == RULES_FILE && !above.is_empty()
             || name == GIT_RULES_FILE && filter.ignoring.gitignore;
-        applies && !filter.ignores(above, true)
+        applies && !filter.skips(above, true)
     }
 
     /// Writes through a memory map change neither the stamp nor cause a notice.
@@ -282,7 +287,7 @@ impl<'a> Scanner<'a> {
         if !is_barred(error) {
             self.report.unreadable.push(path.into());
             self.site().skipped.add(self.site().path(path), error);
-            let is_ignored = !path.is_empty() && self.root.conditions.filter.ignores(path, true);
+            let is_ignored = !path.is_empty() && self.root.conditions.filter.skips(path, true);
             if !is_ignored && !SYSTEM_DIRECTORIES.contains(&split(path).1) {
                 self.report.add_error(path, error);
             }
@@ -346,12 +351,13 @@ impl<'a> Scanner<'a> {
     /// Compares a directory entry with the index. Returns whether it is a directory to walk.
     fn compare(&mut self, path: &str, meta: &Meta) -> bool {
         self.observe_entry(path, meta);
-        if self.root.conditions.filter.ignores(path, meta.is_dir()) {
+        if self.root.conditions.filter.skips(path, meta.is_dir()) {
             if let Some((replaced, paths)) = &mut self.replaced
                 && replaced.cover(path, meta.is_dir())
             {
                 paths.insert(path.to_owned(), *meta);
             }
+            self.report_unselected(path);
             return false;
         }
         if !meta.is_dir() {
@@ -395,7 +401,7 @@ impl<'a> Scanner<'a> {
             .map_err(|why| why.to_string())
             .and_then(|path| name::check(name).map(|()| path).map_err(|why| why.to_string()));
         let skip = |why: &String| {
-            if !self.root.conditions.filter.ignores(&join(&String::from_utf8_lossy(name)), false) {
+            if !self.root.conditions.filter.skips(&join(&String::from_utf8_lossy(name)), false) {
                 self.site().skipped.add(
                     name::join(&self.site().path(above), name),
                     &format!("its name cannot be shared: {why}"),

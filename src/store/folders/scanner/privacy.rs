@@ -15,7 +15,7 @@ pub(super) type Observed = BTreeMap<String, bool>;
 
 impl Scanner<'_> {
     fn keeps_paths(&self) -> bool {
-        !self.root.conditions.filter.excluded.is_empty() || self.site().has_marks()
+        !self.root.conditions.filter.selection.excluded.is_empty() || self.site().has_marks()
     }
 
     /// Withholds a directory entry, or paths below it, if they were private under another name.
@@ -29,7 +29,7 @@ impl Scanner<'_> {
         let (above, name) = split(path);
         if self.keeps_paths()
             && !path.is_empty()
-            && !self.root.conditions.filter.ignores(above, true)
+            && !self.root.conditions.filter.skips(above, true)
             && let Some(meta) =
                 unless_gone(self.root.place(above).and_then(|place| place.dir.stat(&real(name))))?
         {
@@ -40,7 +40,7 @@ impl Scanner<'_> {
 
     fn observe_directory(&mut self, path: &str) -> io::Result<()> {
         self.observe_path(path)?;
-        if !self.root.conditions.filter.ignores(path, true) {
+        if !self.root.conditions.filter.skips(path, true) {
             let place = unless_gone(self.root.place(path))?;
             let dir = place.as_ref().map(|place| &place.dir);
             self.root.conditions = self.site().observe_rules(dir, path)?;

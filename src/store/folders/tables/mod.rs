@@ -99,6 +99,8 @@ pub(super) enum Item {
     Safety = 19,
     /// [`FolderState::renames`].
     Renames = 20,
+    /// Whether the folder is on demand, and its included paths.
+    Selection = 21,
     /// The rule files, the options for ignoring, and how to recognise private files.
     Privacy = 12,
 }
@@ -207,7 +209,14 @@ impl Tables {
         item: Item,
         value: &T,
     ) -> Result<(), DbError> {
-        self.guarded(|database| commit(database, &[item_change(id, item, Some(encode(value)))]))
+        self.put_items(id, &[(item, encode(value))])
+    }
+
+    /// Saves several items at once. If that fails, nothing has changed.
+    pub fn put_items(&self, id: &FolderId, items: &[(Item, Vec<u8>)]) -> Result<(), DbError> {
+        let changes = items.iter().map(|(item, value)| item_change(id, *item, Some(value.clone())));
+        let changes = Vec::from_iter(changes);
+        self.guarded(|database| commit(database, &changes))
     }
 
     /// The other members of a folder that have the `Write` key.

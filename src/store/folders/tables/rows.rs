@@ -236,6 +236,21 @@ impl Tables {
         Ok(self.get(PARKED, &key(id, path.as_bytes()))?.as_deref().and_then(decode))
     }
 
+    /// Visits the last entries at and below `scope` in order, after the path `after`.
+    pub fn visit_parked(
+        &self,
+        id: &FolderId,
+        scope: &str,
+        after: &str,
+        mut visit: impl FnMut(&str, Entry) -> ControlFlow<()>,
+    ) -> Result<(), DbError> {
+        self.visit(PARKED, &key(id, scope.as_bytes()), &key(id, after.as_bytes()), |key, value| {
+            let path = path_in(key).filter(|path| *path != after && is_within(path, scope));
+            path.zip(decode(value))
+                .map_or(ControlFlow::Continue(()), |(path, one)| visit(path, one))
+        })
+    }
+
     /// Parks all rows of a folder, or none if that fails.
     pub(super) fn park_all(&self, id: &FolderId) -> Result<(), DbError> {
         self.save(id, Vec::new(), Vec::new())?;

@@ -93,7 +93,7 @@ impl Job {
                 if turn.now < *until && (is_behind || starting) {
                     return None;
                 }
-                if !self.path.is_empty() && folder.is_ignored(&self.path, false) {
+                if !self.path.is_empty() && is_barred(&self.options, &self.path, false, folder) {
                     return Some(Err(Refusal::Ignored));
                 }
                 // This node's own history comes first, because the members' versions are matched with it.
@@ -165,7 +165,12 @@ impl Job {
         });
         let wanted = records.into_iter().filter(|listed| {
             check_path(&listed.path).is_ok()
-                && !folder.is_ignored(&listed.path, listed.record.seen.kind == Kind::Directory)
+                && !is_barred(
+                    &self.options,
+                    &listed.path,
+                    listed.record.seen.kind == Kind::Directory,
+                    folder,
+                )
         });
         catalog.add(&self.path, source, wanted)?;
         if let Some(next) = next {
@@ -379,4 +384,17 @@ fn report_absent(
         }
     }
     plan.absent.iter().for_each(|path| report.failed(path, ABSENT));
+}
+
+/// Whether a job leaves a path alone. What this device does not keep is listed, but not restored.
+fn is_barred(
+    restore: &Option<RestoreOptions>,
+    path: &str,
+    directory: bool,
+    folder: &FolderView,
+) -> bool {
+    match restore {
+        Some(_) => folder.is_ignored(path, directory),
+        None => folder.is_ruled_out(path, directory),
+    }
 }

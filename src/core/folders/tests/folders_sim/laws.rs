@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kith_folders::folders::browsing::{Question, Reply};
 use kith_folders::folders::entry::{Entry, Kind, Verdict};
 use kith_folders::folders::event::Effect;
 use kith_folders::folders::frame::FolderFrame;
@@ -30,6 +31,14 @@ impl World {
     pub fn ignores(&self, i: usize, path: &str, kind: &Kind) -> bool {
         let filter = self.machines[i].filter.as_ref();
         filter.is_some_and(|(_, filter)| filter.ignores(path, *kind == Kind::Directory))
+    }
+
+    /// Whether it ignores a path, or has not been asked to sync it.
+    fn declines(&self, i: usize, path: &str, kind: &Kind) -> bool {
+        let known = self.machines[i].filter.as_ref().zip(self.index(i));
+        known.is_some_and(|((_, filter), index)| {
+            filter.declines(path, *kind == Kind::Directory, index)
+        })
     }
 
     /// Ignored content never leaves its machine, ignored paths are never written, and a receive-only copy gives away
@@ -68,6 +77,18 @@ impl World {
             }
             Effect::Send { frame: FolderFrame::History { page: Some(page), .. }, .. } => {
                 page.records.iter().for_each(|one| check_public(&one.path, &one.record.seen.kind));
+            }
+            Effect::Send { frame: FolderFrame::Query { question, .. }, .. } => {
+                if let Question::Copies(files) = &**question {
+                    files.iter().for_each(|(path, kind)| check_public(path, kind));
+                }
+            }
+            Effect::Send { frame: FolderFrame::Reply { reply, .. }, .. } => {
+                let items = if let Reply::Page(page) = &**reply { &page.items[..] } else { &[] };
+                for (item, content) in items.iter().filter_map(|item| Some((item, item.content()?)))
+                {
+                    check_public(&item.path, &Kind::File { content, executable: false });
+                }
             }
             Effect::Read { parts, .. } => {
                 for (file, _) in parts.iter() {
@@ -114,7 +135,7 @@ impl World {
                             && self.ledger.indexed.contains(&(other, path.clone(), kind.clone()))
                 });
                 assert!(
-                    has || self.ignores(other, &path, kind),
+                    has || self.declines(other, &path, kind),
                     "member {i} reports no backlog for member {other}, which lacks {path}: {row:?}"
                 );
             }
@@ -189,6 +210,7 @@ impl World {
         let others = if self.setup.apart { 0 } else { self.machines.len() - 1 };
         assert_eq!(status.with.len(), others + self.replicas.len(), "member {i} misses a member");
         assert!(machine.jobs.is_empty(), "member {i} has not answered {:?}", machine.jobs);
+        assert!(machine.errands.is_empty(), "member {i} has not ended {:?}", machine.errands);
         assert!(machine.store.partials.is_empty(), "member {i} keeps {:?}", machine.store.partials);
         let doubts = machine.store.db.anchors.doubts();
         assert!(doubts.is_empty(), "member {i} still doubts {doubts:?}");
@@ -202,7 +224,7 @@ impl World {
         let entries = |i: usize| -> BTreeMap<_, _> {
             let rows = self.index(i).expect("the folder is open").iter();
             let common = rows.filter(|(path, row)| {
-                let ignored = |i: usize| self.ignores(i, path, &Kind::Directory);
+                let ignored = |i: usize| self.declines(i, path, &Kind::Directory);
                 row.is_shared() && !ignored(a) && !ignored(b)
             });
             common.map(|(path, row)| (path, row.entry)).collect()
@@ -236,7 +258,7 @@ impl World {
     }
 
     /// Everything that was saved is in a folder, unless somebody has given it up. The history does not count.
-    fn check_nothing_is_lost(&self) {
+    pub fn check_nothing_is_lost(&self) {
         let contents =
             |i: usize| self.machines[i].store.tree.files().map(|(_, kind)| content(kind));
         let publishers = self.all().filter(|i| !self.machines[*i].receive_only);

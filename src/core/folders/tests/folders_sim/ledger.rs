@@ -24,6 +24,8 @@ pub struct Ledger {
     pub forgotten: Vec<Entry>,
     /// Each state that the index of a machine has had at a path.
     pub indexed: BTreeSet<(usize, FolderPath, Kind)>,
+    /// Number of files that were freed.
+    pub freed: u64,
 }
 
 impl Ledger {
@@ -79,7 +81,9 @@ impl World {
     /// A file is gone from one disk, and nobody meant to delete it elsewhere. Its content may be lost only if no other
     /// member that publishes has the same file.
     pub fn record_destroyed(&mut self, i: usize, path: &str, kind: &Kind) {
-        let mut others = self.all().filter(|other| *other != i).map(|other| &self.machines[other]);
+        // A member that is freeing the file may have got its confirmation from this disk.
+        let others = self.all().filter(|other| *other != i && !self.is_freeing(*other, path));
+        let mut others = others.map(|other| &self.machines[other]);
         let safe = others.any(|other| {
             let mut files = other.store.tree.files();
             !other.receive_only && files.any(|(at, theirs)| at == path && theirs.is_like(kind))

@@ -15,6 +15,7 @@ mod replica_storms;
 mod scenarios;
 #[path = "../../../tests/seeds/mod.rs"]
 mod seeds;
+mod selection;
 mod store;
 mod storm;
 mod tree;
@@ -105,6 +106,7 @@ fn the_laws_hold_on_links_that_are_opened_on_demand() {
         faults: 12,
         disasters: 3,
         commands: 8,
+        selections: 0,
     };
     for_each_seed(move |seed| {
         storm.run(seed, Setup { relay: Some(16), legacy: seed & 12 == 0, ..some_members(seed) });
@@ -138,6 +140,7 @@ fn the_laws_hold_when_everything_happens_at_once() {
         faults: 12,
         disasters: 3,
         commands: 8,
+        selections: 0,
     };
     for_each_seed(move |seed| {
         let setup = Setup {

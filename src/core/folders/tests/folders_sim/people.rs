@@ -171,7 +171,7 @@ impl World {
     pub fn exclude(&mut self, i: usize, path: &str) {
         let store = &mut self.machines[i].store;
         store.sync();
-        store.db.excluded.insert(path.to_owned());
+        store.db.selection.exclude(path);
         store.count_exclusion();
         self.notice_root(i);
     }
@@ -180,7 +180,7 @@ impl World {
     pub fn include_all(&mut self, i: usize) {
         let store = &mut self.machines[i].store;
         store.sync();
-        store.db.excluded.clear();
+        store.db.selection.include("");
         self.release_secrets(i);
         self.notice_root(i);
     }

@@ -8,6 +8,7 @@ use crate::{for_seeds, some_members};
 const SEEDS: u64 = 10;
 
 const FAULTS: Storm = Storm {
+    selections: 0,
     changes: 60,
     mass_changes: 0,
     filter_changes: 0,

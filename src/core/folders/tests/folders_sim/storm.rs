@@ -9,11 +9,11 @@ use crate::accidents::{Accident, Step};
 use crate::world::{Next, SECOND, Setup, World, replica_id};
 
 /// Time in which people change files and accidents begin.
-const STORM: u64 = 120 * SECOND;
+pub const STORM: u64 = 120 * SECOND;
 /// Time in which all accidents end.
-const REPAIRS: u64 = 60 * SECOND;
+pub const REPAIRS: u64 = 60 * SECOND;
 /// Time in which members recover from any lost frame or failed request.
-const CALM: u64 = 700 * SECOND;
+pub const CALM: u64 = 700 * SECOND;
 
 /// How often each thing happens in a storm.
 #[derive(Clone, Copy, Debug, Default)]
@@ -21,6 +21,8 @@ pub struct Storm {
     pub changes: usize,
     pub mass_changes: usize,
     pub filter_changes: usize,
+    /// Includes, excludes and frees.
+    pub selections: usize,
     /// Accidents that destroy nothing.
     pub faults: usize,
     /// Accidents that destroy files or the index.
@@ -42,6 +44,7 @@ impl Storm {
         world.plan(self.changes, |_| Step::Change);
         world.plan(self.mass_changes, |_| Step::ChangeMany);
         world.plan(self.filter_changes, |_| Step::ChangeFilter);
+        world.plan(self.selections, |_| Step::ChangeSelection);
         world.plan(self.faults, |world| world.accident_of(&Accident::PASSING));
         world.plan(self.disasters * 3, |_| Step::BackUp);
         world.plan(self.disasters, |world| world.accident_of(&Accident::DESTRUCTIVE));
@@ -64,7 +67,7 @@ impl Storm {
             world.verify_replica();
         }
         world.calm_down();
-        if self.filter_changes > 0 {
+        if self.filter_changes + self.selections > 0 {
             for i in world.all() {
                 world.delete(i, RULES_FILE);
                 world.include_all(i);
@@ -75,7 +78,7 @@ impl Storm {
 }
 
 impl World {
-    fn plan(&mut self, count: usize, step: impl Fn(&mut World) -> Step) {
+    pub fn plan(&mut self, count: usize, step: impl Fn(&mut World) -> Step) {
         for _ in 0..count {
             let step = step(self);
             let last = self.machines.len() - 1;
@@ -89,12 +92,12 @@ impl World {
                 }
                 _ => self.rng.index(last + 1),
             };
-            let at = self.rng.below(STORM);
+            let at = self.now + self.rng.below(STORM);
             self.at(at, Next::Step(i, step));
         }
     }
 
-    fn accident_of(&mut self, accidents: &[Accident]) -> Step {
+    pub fn accident_of(&mut self, accidents: &[Accident]) -> Step {
         Step::Begin(accidents[self.rng.index(accidents.len())])
     }
 
@@ -109,7 +112,7 @@ impl World {
     }
 
     /// People deal with what the status shows, and then all laws must hold.
-    fn calm_down(&mut self) {
+    pub fn calm_down(&mut self) {
         for i in self.all() {
             self.meet_others(self.now, i);
             self.command(i, Command::Rescan { verify: false });

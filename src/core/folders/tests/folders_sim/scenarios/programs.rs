@@ -156,7 +156,7 @@ fn an_exclusion_follows_a_rename_until_the_user_includes_the_new_path() {
             world.boot(1);
             world.wait();
             assert_eq!((count_in(world, 1, films), world.row(1).wanted), (0, 0));
-            assert!(world.machines[1].store.db.excluded.remove(films));
+            assert!(world.machines[1].store.db.selection.excluded.remove(films));
             world.restart(1);
             world.wait();
             assert_eq!(count_in(world, 1, films), 5);

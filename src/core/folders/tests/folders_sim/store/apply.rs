@@ -133,7 +133,7 @@ impl Store {
                 let directory = self.tree.is_directory(path);
                 old_rules.ignores(path, directory) && !filter.ignores(path, directory)
             });
-            self.db.excluded.extend(exposed.cloned());
+            self.db.selection = self.db.selection.without(&exposed.cloned().collect());
             self.update_conditions(Arc::new(self.filter()), false);
         }
         Ok((stamp, kept))

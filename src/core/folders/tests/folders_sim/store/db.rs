@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kith_folders::folders::anchors::Anchors;
 use kith_folders::folders::entry::Entry;
 use kith_folders::folders::event::RowUpdate;
+use kith_folders::folders::filter::Selection;
 use kith_folders::folders::history::{Fate, Record};
 use kith_folders::folders::index::{FolderPath, Row, Stamp};
 use kith_folders::folders::state::FolderState;
@@ -47,8 +48,8 @@ pub struct Db {
     pub anchors: Anchors,
     pub generation: u64,
     pub exclusions: u64,
-    /// Paths that are excluded or withheld.
-    pub excluded: BTreeSet<String>,
+    /// What is kept here. Withheld paths count as excluded.
+    pub selection: Selection,
     pub members: BTreeSet<NodeId>,
     pub readers: BTreeSet<NodeId>,
 }

@@ -1,6 +1,7 @@
 //! A model of the daemon's store: everything that a core asks of the disk.
 
 mod apply;
+mod browsing;
 mod db;
 mod history;
 mod scan;
@@ -100,8 +101,8 @@ impl Store {
 
     /// The filter that the disk has now, whether or not a scan has read it.
     pub fn filter(&self) -> Filter {
-        let excluded = self.db.excluded.clone();
-        Filter { rules: self.tree.rules().into(), excluded, ..Filter::default() }
+        let selection = self.db.selection.clone();
+        Filter { rules: self.tree.rules().into(), selection, ..Filter::default() }
     }
 
     /// Brings the conditions up to date. `observed`: whether the anchors have changed.

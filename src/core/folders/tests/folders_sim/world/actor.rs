@@ -68,6 +68,7 @@ impl World {
         let waiting = rows.filter(|(path, row)| machine.store.db.rows.get(path) != Some(row));
         let mut unsaved: Vec<_> = waiting.map(|(_, row)| row.entry).collect();
         machine.jobs.clear();
+        machine.errands.clear();
         machine.replica_jobs.clear();
         machine.heard_at.clear();
         unsaved.extend(machine.store.crash(lost));
@@ -246,13 +247,17 @@ impl World {
                 assert!(machine.jobs.remove(&job).is_some(), "command {job} is answered twice");
                 self.answers.insert(job, answer);
             }
+            Effect::Browsed { job, outcome } => {
+                assert!(machine.errands.remove(&job).is_some(), "errand {job} has ended twice");
+                self.outcomes.insert(job, outcome);
+            }
             Effect::Warn { .. } => {}
             effect => self.enqueue(i, Task::Disk(effect)),
         }
     }
 
     /// The work of a disk and its answers stay in order.
-    pub(super) fn enqueue(&mut self, i: usize, task: Task) {
+    pub fn enqueue(&mut self, i: usize, task: Task) {
         let machine = &mut self.machines[i];
         machine.busy_until = machine.busy_until.max(self.now) + 1 + self.rng.below(3_000);
         let at = machine.busy_until;
@@ -281,7 +286,7 @@ impl World {
             Effect::Prepare { .. } => Some(Operation::Prepare),
             Effect::Store { .. } => Some(Operation::Store),
             Effect::Apply(_) => Some(Operation::Apply),
-            Effect::Read { .. } => Some(Operation::Read),
+            Effect::Read { .. } | Effect::AskDisk { .. } => Some(Operation::Read),
             Effect::Prune { .. } => Some(Operation::Prune),
             Effect::Tidy { .. } => Some(Operation::Tidy),
             Effect::ReadHistory { .. } => Some(Operation::History),
@@ -317,6 +322,9 @@ impl World {
             }
             Effect::Scan { scan, scope, paced, .. } => return self.scan(i, scan, &scope, &paced),
             Effect::Exclude { path, .. } => return self.exclude(i, &path),
+            Effect::AskDisk { number, task, .. } => {
+                return self.do_disk_task(i, number, &task, works);
+            }
             Effect::Trust { folder, epoch } => {
                 Event::Conditions { folder, conditions: store.trust(epoch) }
             }

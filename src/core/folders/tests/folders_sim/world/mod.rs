@@ -8,6 +8,7 @@ mod replicas;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
+use kith_folders::folders::browsing::{BrowseError, Errand, Outcome};
 use kith_folders::folders::entry::Kind;
 use kith_folders::folders::event::{Answer, Command, Effect, Event};
 use kith_folders::folders::filter::Filter;
@@ -150,6 +151,8 @@ pub struct Machine {
     pub backup: Option<Backup>,
     /// The commands that are not answered yet.
     pub jobs: BTreeMap<u64, Command>,
+    /// The same for errands.
+    pub errands: BTreeMap<u64, Errand>,
     /// The files that restores have written outside the folder.
     pub exported: BTreeMap<String, Kind>,
     /// The filter that the core knows, and its epoch.
@@ -191,6 +194,7 @@ pub struct World {
     /// Whether frames and notices are lost, and scans are slow.
     pub stormy: bool,
     pub answers: BTreeMap<u64, Result<Answer, Refusal>>,
+    pub outcomes: BTreeMap<u64, Result<Outcome, BrowseError>>,
     pub share_results: BTreeMap<u64, Result<(), ShareError>>,
     /// The epoch of each link that is up, and when its last message arrives.
     pub links: BTreeMap<(usize, usize), (u64, u64)>,
@@ -255,6 +259,7 @@ impl World {
             ledger: Ledger::default(),
             stormy: false,
             answers: BTreeMap::new(),
+            outcomes: BTreeMap::new(),
             share_results: BTreeMap::new(),
             links: BTreeMap::new(),
             relay: Relay::default(),

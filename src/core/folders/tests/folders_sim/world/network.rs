@@ -6,7 +6,7 @@ use kith_folders::folders::event::Event;
 use kith_folders::folders::frame::FolderFrame;
 use kith_folders::mesh::Ver;
 use kith_folders::mesh::record::{
-    Card, FOLDERS, HISTORY, LOW_POWER, REPLICAS, SHARING, SLOW_HEARTBEATS,
+    BROWSING, Card, FOLDERS, HISTORY, LOW_POWER, REPLICAS, SHARING, SLOW_HEARTBEATS,
 };
 use kith_folders::mesh::view::{NodeState, NodeView, View};
 use kith_folders::pieces::frame::Reject;
@@ -51,7 +51,7 @@ impl World {
             let machine = &self.machines[other];
             let modern = !machine.legacy && !self.machines[i].legacy;
             let mut tags = if modern {
-                format!("{FOLDERS} {HISTORY} {SHARING} {REPLICAS}")
+                format!("{FOLDERS} {HISTORY} {SHARING} {REPLICAS} {BROWSING}")
             } else {
                 FOLDERS.into()
             };

@@ -1,0 +1,185 @@
+//! Handles requests from the API that list, read and free files, and the disk's work for them.
+
+use std::path::Path;
+
+use actix::{Context, Handler};
+use bytes::Bytes;
+
+use super::super::messages::{
+    FindPath, FolderListing, FoundPath, FreePath, ListFolder, ListingScope, PartRead, ReadPart,
+};
+use super::Folders;
+use super::commands::Caller;
+use super::requests::{Later, refused};
+use crate::folders::FolderId;
+use crate::folders::browsing::listing::ListQuery;
+use crate::folders::browsing::{BrowseError, DiskTask, Errand, FreeReport, Outcome};
+use crate::folders::event::Event;
+use crate::store::folders::{Folder, FolderStore};
+use crate::wire::bounded::Text;
+
+/// Takes the result of an errand.
+pub(super) type Sequel =
+    Box<dyn FnOnce(&mut Folders, Result<Outcome, BrowseError>, &mut Context<Folders>)>;
+
+const MISMATCH: &str = "each errand has its own kind of outcome";
+
+impl Folders {
+    /// Hands the core an errand, and goes on with its outcome.
+    fn browse<T: 'static>(
+        &mut self,
+        (folder, errand): (FolderId, Errand),
+        caller: Caller<T>,
+        ctx: &mut Context<Self>,
+        then: impl FnOnce(&mut Self, Outcome, Caller<T>, &mut Context<Self>) + 'static,
+    ) {
+        let job = self.next_job();
+        let sequel: Sequel = Box::new(|actor, outcome, ctx| match outcome {
+            Ok(outcome) => then(actor, outcome, caller, ctx),
+            Err(why) => caller.answer(Err(refused(why))),
+        });
+        self.sequels.insert(job, sequel);
+        let event = Event::Browse { folder, job, errand };
+        match self.opening.get_mut(&folder) {
+            Some(waiting) => waiting.push(event),
+            None => self.handle_event(event, ctx),
+        }
+    }
+
+    /// Does a task of the core, once the rows before it are saved.
+    pub(super) fn run_disk_task(
+        &mut self,
+        folder: FolderId,
+        (number, task): (u64, DiskTask),
+        ctx: &mut Context<Self>,
+    ) {
+        let workers = match task {
+            DiskTask::List(_) => &self.ports.looks,
+            DiskTask::Remove(_) => &self.ports.writer,
+            DiskTask::Check(_) | DiskTask::Stock { .. } | DiskTask::Sweep(_) => &self.ports.long,
+        };
+        let call = move |store: &FolderStore| store.browse(&folder, &task);
+        workers.lane(folder.0).run(ctx, call, move |actor, result, ctx| {
+            let result = result.map_err(|error| error.to_string());
+            if let Err(why) = &result {
+                log::warn!("cannot list or check the files of {}: {why}", actor.name_of(folder));
+            }
+            actor.handle_event(Event::DiskAnswered { number, result }, ctx);
+        });
+    }
+
+    fn list(
+        &mut self,
+        (folder, known): (FolderId, Option<Folder>),
+        query: ListQuery,
+        caller: Caller<FolderListing>,
+        ctx: &mut Context<Self>,
+    ) {
+        let errand = Errand::List(query.clone());
+        self.browse((folder, errand), caller, ctx, move |actor, outcome, caller, ctx| {
+            let Outcome::Pages(pages, silent) = outcome else { unreachable!("{MISMATCH}") };
+            let path = query.path.to_string();
+            let call = move |store: &FolderStore| store.listing(&folder, &query, pages);
+            actor.ports.looks.lane(folder.0).run(ctx, call, move |_, merged, _| {
+                let root = known.map(|known| known.root());
+                caller.answer(merged.map_err(refused).map(|(listing, filter)| FolderListing {
+                    root,
+                    path,
+                    listing,
+                    filter,
+                    silent,
+                }));
+            });
+        });
+    }
+}
+
+impl Handler<ListFolder> for Folders {
+    type Result = Later<FolderListing>;
+
+    fn handle(&mut self, message: ListFolder, ctx: &mut Context<Self>) -> Self::Result {
+        let ListFolder { scope, mut query } = message;
+        match scope {
+            ListingScope::Offer(folder) => {
+                let (caller, later) = Caller::new();
+                self.list((folder, None), query, caller, ctx);
+                later
+            }
+            ListingScope::Named(named) => {
+                self.with_folder(Path::new(&named), ctx, |actor, known, path, caller, ctx| {
+                    let slash = if path.is_empty() || query.path.is_empty() { "" } else { "/" };
+                    query.path = Text::first_of(&format!("{path}{slash}{}", &*query.path));
+                    actor.list((known.key.id(), Some(known)), query, caller, ctx)
+                })
+            }
+        }
+    }
+}
+
+impl Handler<FindPath> for Folders {
+    type Result = Later<FoundPath>;
+
+    fn handle(&mut self, FindPath(named): FindPath, ctx: &mut Context<Self>) -> Self::Result {
+        self.with_folder(&named, ctx, |actor, known, path, caller, _| {
+            let folder = known.key.id();
+            let is_excluded = actor.store.options(&folder).selection.excludes(&path);
+            caller.answer(Ok(FoundPath { folder, root: known.root(), path, is_excluded }));
+        })
+    }
+}
+
+impl Handler<ReadPart> for Folders {
+    type Result = Later<PartRead>;
+
+    fn handle(&mut self, message: ReadPart, ctx: &mut Context<Self>) -> Self::Result {
+        let ReadPart { folder, wanted, may_be_here } = message;
+        let (caller, later) = Caller::new();
+        let (file, content, part) = ((folder, wanted.path.clone()), wanted.content, wanted.part);
+        let fetch = move |actor: &mut Self, caller: Caller<PartRead>, ctx: &mut Context<Self>| {
+            actor.browse(
+                (folder, Errand::Read(wanted)),
+                caller,
+                ctx,
+                |actor, outcome, caller, _| {
+                    caller.answer(Ok(match outcome {
+                        Outcome::Part { peer, request, silent } => {
+                            let buffer = actor.blocks.arrived.remove(&(peer, request));
+                            let bytes = buffer.map(|buffer| Bytes::copy_from_slice(&buffer));
+                            PartRead { bytes, from: Some(peer), silent }
+                        }
+                        Outcome::Unavailable(silent) => {
+                            PartRead { bytes: None, from: None, silent }
+                        }
+                        _ => unreachable!("{MISMATCH}"),
+                    }))
+                },
+            )
+        };
+        if !may_be_here {
+            fetch(self, caller, ctx);
+            return later;
+        }
+        let call = move |store: &FolderStore| store.read_content(file, content, part);
+        self.ports.quick.lane(folder.0).run(ctx, call, |actor, found, ctx| match found {
+            Some(bytes) => {
+                caller.answer(Ok(PartRead { bytes: Some(bytes.into()), ..PartRead::default() }))
+            }
+            None => fetch(actor, caller, ctx),
+        });
+        later
+    }
+}
+
+impl Handler<FreePath> for Folders {
+    type Result = Later<FreeReport>;
+
+    fn handle(&mut self, FreePath(named): FreePath, ctx: &mut Context<Self>) -> Self::Result {
+        self.with_folder(&named, ctx, |actor, known, path, caller, ctx| {
+            let errand = (known.key.id(), Errand::Free(path));
+            actor.browse(errand, caller, ctx, |_, outcome, caller, _| {
+                let Outcome::Freed(report) = outcome else { unreachable!("{MISMATCH}") };
+                caller.answer(Ok(report));
+            })
+        })
+    }
+}

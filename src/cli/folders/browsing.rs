@@ -1,0 +1,136 @@
+//! `folder ls` and `folder cat`.
+
+use std::io::{self, Read, Write};
+use std::path::Path;
+
+use serde_json::Value;
+
+use super::naming::{absolute, list, name_or_path};
+use crate::api::folders::FolderListing;
+use crate::api::op;
+use crate::cli::args::{ListArgs, ListOrder};
+use crate::cli::client::{Client, Download};
+use crate::cli::error::{CliError, Exit};
+use crate::cli::queries::{self, pretty};
+use crate::cli::table;
+use crate::cli::terminal_style::{TerminalStyle, print};
+use crate::cli::time_zone::local_zone;
+use crate::text::program::KITH;
+use crate::text::{in_shell, size};
+
+/// The largest page that the daemon gives.
+const PAGE: usize = 1_000;
+/// Maximum number of entries that are listed.
+const ENTRIES_MAX: usize = 200_000;
+const CHUNK_BYTES: usize = 128 << 10;
+
+pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), CliError> {
+    let ListArgs { path, find, sort, show } = args;
+    let all = client.reply(&op::folders())?;
+    let known = all.body()?;
+    let offer = path.as_ref().and_then(|path| {
+        let (name, dir) = path.split_once('/').unwrap_or((path, ""));
+        let offer = known.offers.iter().find(|offer| offer.name == name && !offer.upgrade)?;
+        (!offer.encrypted && !Path::new(name).exists()).then_some((&offer.id, dir))
+    });
+    // Without a path in a folder, this is another name of `folder list`.
+    let is_status = |path: &&String| {
+        let is_name = known.folders.iter().any(|folder| folder.name == **path);
+        let is_replica = super::hosted_named(&known, path).is_ok_and(|found| found.is_some());
+        show.watch || find.is_none() && sort.is_none() && is_name || is_replica
+    };
+    let Some(path) = path.as_ref().filter(|path| !is_status(path)) else {
+        return queries::folders(client, path.as_deref(), *show, style);
+    };
+    let folder = offer.is_none().then(|| named(client, path)).transpose()?;
+    let page = |after: Option<&String>| {
+        let request = op::folder_listing()
+            .with_some("folder", folder.as_ref())
+            .with_some("offer", offer.map(|(id, _)| id))
+            .with_some("dir", offer.map(|(_, dir)| dir))
+            .with_some("search", find.as_ref())
+            .with_some("sort", sort.map(ListOrder::as_str))
+            .with_some("after", after);
+        client.call(&request.with("limit", PAGE))
+    };
+    let mut listing: FolderListing = page(None)?;
+    while listing.next.is_some() && listing.entries.len() < ENTRIES_MAX {
+        let FolderListing { entries, next, unasked, .. } = page(listing.next.as_ref())?;
+        listing.entries.extend(entries);
+        listing.next = next;
+        let new = Vec::from_iter(unasked.into_iter().filter(|one| !listing.unasked.contains(one)));
+        listing.unasked.extend(new);
+    }
+    if show.json {
+        // Scripts for older versions find the fields of `folder list`, too.
+        let mut json: Value = serde_json::from_str(&all.text).unwrap_or_default();
+        if let (Some(json), Value::Object(more)) =
+            (json.as_object_mut(), serde_json::json!(listing))
+        {
+            json.extend(more);
+        }
+        return print(&pretty(&json));
+    }
+    print(&table::listing(&listing, &local_zone(), style))
+}
+
+/// The API's text for a path. `NAME/DIR` stands for a path in that folder, unless NAME is a directory here.
+fn named(client: &Client, text: &str) -> Result<String, CliError> {
+    let (name, rest) = text.split_once('/').unwrap_or((text, ""));
+    let folders = list(client)?;
+    let mut named = folders.iter().filter(|folder| folder.name == name);
+    match (named.next(), named.next()) {
+        (Some(folder), None) if !Path::new(name).exists() => Ok(format!("{}/{rest}", folder.path)),
+        _ => name_or_path(client, text),
+    }
+}
+
+pub fn cat(client: &Client, path: &Path, version: Option<u32>) -> Result<(), CliError> {
+    let path = match path.to_str() {
+        Some(text) if path.is_relative() && text.contains('/') => named(client, text)?,
+        _ => absolute(path)?,
+    };
+    let content = version.map(|number| content_of(client, &path, number)).transpose()?;
+    let request = op::folder_content().with("path", &path).with_some("content", content.flatten());
+    let Download { mut body, bytes, mark } = client.download(&request, None)?;
+    let (mut stdout, mut chunk) = (io::stdout().lock(), vec![0; CHUNK_BYTES]);
+    let (mut done, mut resumed_at) = (0, 0);
+    while done < bytes {
+        let why = match body.read(&mut chunk) {
+            Ok(count @ 1..) => {
+                let written = stdout.write_all(&chunk[..count]).and_then(|()| stdout.flush());
+                written.map_err(|error| CliError::output(&error))?;
+                done += count as u64;
+                continue;
+            }
+            // Only a new request can say why the last one has ended.
+            _ if done == resumed_at => "the transfer has broken off".to_owned(),
+            _ => match client.download(&request, Some(done)) {
+                Ok(rest) if rest.mark == mark => {
+                    (body, resumed_at) = (rest.body, done);
+                    continue;
+                }
+                Ok(_) => "the file has changed meanwhile".to_owned(),
+                Err(error) => error.in_short(),
+            },
+        };
+        let what = format!("the output is incomplete: {} of {}", size(done), size(bytes));
+        return Err(CliError::new(Exit::Failed, what, why, "run the command again"));
+    }
+    Ok(())
+}
+
+/// The id of a numbered version; none for the current one.
+fn content_of(client: &Client, path: &str, number: u32) -> Result<Option<String>, CliError> {
+    if number == 0 {
+        return Ok(None);
+    }
+    let versions = client.call(&op::folder_versions().with("path", path))?.versions;
+    let is_wanted = |inside: &str| Path::new(path).ends_with(inside);
+    let found = versions.into_iter().find(|one| one.number == number && is_wanted(&one.path));
+    found.and_then(|one| one.content).map(Some).ok_or_else(|| {
+        let remedy = format!("{KITH} folder versions {} lists them", in_shell(path));
+        let why = format!("no reachable device has a version {number} of this file");
+        CliError::new(Exit::Failed, format!("cannot read {path}"), why, &remedy)
+    })
+}

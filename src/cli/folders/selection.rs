@@ -1,0 +1,75 @@
+//! `folder include` and `folder exclude`.
+
+use std::path::Path;
+
+use super::call_and_print;
+use super::naming::{absolute, is_missing};
+use crate::api::folders::{AskExclude, AskFolderPath, Excluded};
+use crate::api::op;
+use crate::cli::args::SomePaths;
+use crate::cli::client::Client;
+use crate::cli::error::{CliError, Exit};
+use crate::cli::letters::print_note;
+use crate::cli::table::{self, sentence};
+use crate::text::program::KITH;
+use crate::text::quantity;
+
+/// Acts on each path, also after a failure. Returns the last error, and prints the others.
+fn for_each(
+    args: &SomePaths,
+    mut act: impl FnMut(&Path, String) -> Result<(), CliError>,
+) -> Result<(), CliError> {
+    let mut result = Ok(());
+    for path in &args.paths {
+        if let Err(error) = absolute(path).and_then(|text| act(path, text))
+            && let Err(earlier) = std::mem::replace(&mut result, Err(error))
+        {
+            print_note(&earlier.in_short());
+        }
+    }
+    result
+}
+
+pub fn include(client: &Client, args: &SomePaths) -> Result<(), CliError> {
+    for_each(args, |_, path| {
+        let ask = AskFolderPath { path };
+        let describe = |_: &_| sentence(&format!("{} is synced from now on", ask.path)) + "\n";
+        call_and_print(client, &op::include_folder(&ask), args.json, describe).map(drop)
+    })
+}
+
+pub fn exclude(client: &Client, args: &SomePaths, free: bool) -> Result<(), CliError> {
+    for_each(args, |local, path| {
+        let ask = AskExclude { path, free };
+        let describe = |done: &Excluded| excluded(done, &ask.path, is_missing(local));
+        let done = call_and_print(client, &op::exclude_folder(&ask), args.json, describe)?;
+        let Some(freed) = done.freed else { return Ok(()) };
+        let (why, remedy) = match freed.stopped {
+            Some(why) => (why, "run the command again later".to_owned()),
+            None if freed.kept_files == 0 => return Ok(()),
+            None => (
+                format!("{} must stay", quantity(freed.kept_files, "file")),
+                format!("{KITH} folder include syncs them; free them after {KITH} folder wait"),
+            ),
+        };
+        let what = format!("{} is excluded, but not all of it is freed", ask.path);
+        Err(CliError::new(Exit::Failed, what, why, &remedy))
+    })
+}
+
+fn excluded(done: &Excluded, path: &str, is_missing: bool) -> String {
+    let members = Vec::from_iter(done.copies.iter().map(|member| member.label.as_str()));
+    let files = if is_missing || done.freed.is_some() {
+        String::new()
+    } else if members.is_empty() {
+        "; keep its local files, because no other member has confirmed a copy".into()
+    } else {
+        format!("; except for ignored ones, its files are also on {}", members.join(", "))
+    };
+    let more = match &done.freed {
+        Some(freed) => table::freed(freed),
+        None if is_missing => String::new(),
+        None => "with --free, it removes the local files that another member confirms\n".into(),
+    };
+    format!("{}\n{more}", sentence(&format!("excluded {path} on this device{files}")))
+}

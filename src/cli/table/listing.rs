@@ -1,0 +1,91 @@
+//! Formats the files of a folder, and what was freed of them.
+
+use jiff::tz::TimeZone;
+
+use super::{Cell, Column, Table, local_time, sentence};
+use crate::api::folders::{
+    FolderEntryKind, FolderListing, Freed, Here, ListedEntry, SyncRule, UnaskedMember,
+};
+use crate::cli::terminal_style::TerminalStyle;
+use crate::text::{first_few, quantity, size};
+
+/// Maximum number of kept files that are named.
+const KEPT_SHOWN: usize = 10;
+
+const LISTING: [Column; 5] = [
+    Column::new("NAME").cut_front(16),
+    Column::new("SIZE"),
+    Column::new("MODIFIED").spare(0),
+    Column::new("WHERE").cut(8),
+    Column::new("SYNC").spare(1),
+];
+
+/// `kith folder ls`
+pub fn listing(all: &FolderListing, zone: &TimeZone, style: TerminalStyle) -> String {
+    let mut table = Table::new(&LISTING, style);
+    for entry in &all.entries {
+        let inside = entry.relative.strip_prefix(&format!("{}/", all.dir));
+        let slash = if entry.kind == FolderEntryKind::Directory { "/" } else { "" };
+        let modified = (entry.modified_ms != 0).then(|| local_time(entry.modified_ms, zone));
+        let sync = match entry.sync {
+            SyncRule::Synced => "synced",
+            SyncRule::Partly => "partly",
+            SyncRule::OnDemand => "on demand",
+            SyncRule::Excluded => "excluded",
+            SyncRule::Ignored => "ignored",
+        };
+        table.row([
+            sentence(&format!("{}{slash}", inside.unwrap_or(&entry.relative))).into(),
+            Cell::number(size(entry.bytes)),
+            modified.unwrap_or_default().into(),
+            sentence(&place(entry)).into(),
+            sync.to_owned().into(),
+        ]);
+    }
+    let mut text = if all.entries.is_empty() { String::new() } else { table.lines() };
+    let known = if all.unasked.is_empty() { "" } else { "at least " };
+    let (files, bytes, here) = (quantity(all.files, "file"), size(all.bytes), size(all.here_bytes));
+    text += &format!("{known}{files}, {bytes}; {here} on this device\n");
+    if all.next.is_some() {
+        text += "there are more entries; choose a smaller directory, or use --find\n";
+    }
+    text + &unasked(&all.unasked, "its files are not listed")
+}
+
+fn place(entry: &ListedEntry) -> String {
+    let holders = first_few(&Vec::from_iter(entry.holders.iter().map(|one| one.label.clone())));
+    match entry.here {
+        Here::All => "here".into(),
+        Here::Some => format!("{} here, all on {holders}", size(entry.here_bytes)),
+        Here::None => holders,
+    }
+}
+
+fn unasked(members: &[UnaskedMember], result: &str) -> String {
+    let line = |one: &UnaskedMember| format!("{} {}, so {result}", one.member.label, one.why);
+    members.iter().map(|one| sentence(&line(one)) + "\n").collect()
+}
+
+/// `kith folder exclude --free`
+pub fn freed(freed: &Freed) -> String {
+    let holders = Vec::from_iter(freed.holders.iter().map(|one| one.label.clone()));
+    let mut lines = vec![match freed.files {
+        0 => "freed nothing".to_owned(),
+        files => {
+            let (bytes, files) = (size(freed.bytes), quantity(files, "file"));
+            format!("freed {bytes} in {files}, confirmed by {}", first_few(&holders))
+        }
+    }];
+    lines.extend(freed.single.iter().map(|one| {
+        let files = quantity(one.files, "file");
+        format!("warning: only one confirmed copy remains of {files}, on {}", one.member.label)
+    }));
+    let kept = freed.kept.iter().take(KEPT_SHOWN);
+    lines.extend(kept.map(|file| format!("kept {}: {}", file.path, file.why)));
+    if freed.kept_files > KEPT_SHOWN as u64 {
+        let files = quantity(freed.kept_files, "file");
+        lines.push(format!("kept {} in {files} altogether", size(freed.kept_bytes)));
+    }
+    let text = String::from_iter(lines.iter().map(|line| sentence(line) + "\n"));
+    text + &unasked(&freed.unasked, "its copies do not count")
+}

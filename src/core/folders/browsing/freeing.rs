@@ -1,0 +1,256 @@
+//! Removes the local files of an excluded path, as far as other members hold them.
+//!
+//! A device asks only after it has stopped holding a file, and confirms only files that it holds.
+//! So of several devices that free a file, the one that stops last gets no confirmation.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::poll::{Poll, obstacle};
+use super::{DiskResult, DiskTask, Question, Reply, Silence, Silent, Step};
+use crate::folders::entry::Kind;
+use crate::folders::event::Effect;
+use crate::folders::folder::Folder;
+use crate::folders::index::{FolderPath, Stamp, is_within};
+use crate::folders::key::FolderId;
+use crate::folders::sharing::Surroundings;
+use crate::folders::status::PATHS_SHOWN;
+use crate::mesh::NodeId;
+use crate::wire::bounded::{List, Text};
+
+const HALTED: &str = "the folder is paused or stopped";
+const INCLUDED: &str = "the path was included again";
+const ALONE: &str = "no other member can confirm a copy now";
+
+/// A local file that is as it was last synced.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Candidate {
+    /// Its path.
+    pub path: FolderPath,
+    /// Its content.
+    pub kind: Kind,
+    /// Its stamp before it was hashed.
+    pub stamp: Stamp,
+}
+
+/// Why a local file stays.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum WhyKept {
+    /// It is not as it was last synced.
+    #[error("it has changed here since it was last synced")]
+    Changed,
+    /// It is new or ignored.
+    #[error("it was never synced")]
+    Unsynced,
+    /// No member holds it.
+    #[error("no other member has confirmed a copy")]
+    Unconfirmed,
+    /// It cannot be read or removed, for this reason.
+    #[error("{0}")]
+    Failed(String),
+}
+
+/// The local files that stay.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Kept {
+    /// Their number.
+    pub files: u64,
+    /// Their size.
+    pub bytes: u64,
+    /// The first of them.
+    pub first: Vec<(FolderPath, WhyKept)>,
+}
+
+impl Kept {
+    /// Adds a file.
+    pub fn add(&mut self, path: &str, bytes: u64, why: WhyKept) {
+        self.extend(Kept { files: 1, bytes, first: vec![(path.into(), why)] });
+    }
+
+    fn extend(&mut self, more: Kept) {
+        self.files += more.files;
+        self.bytes += more.bytes;
+        self.first.extend(more.first);
+        self.first.truncate(PATHS_SHOWN);
+    }
+}
+
+/// The next files of an excluded path.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Stock {
+    /// Those that may go. They fit into one question.
+    pub candidates: Vec<Candidate>,
+    /// The others.
+    pub kept: Kept,
+    /// The path after which more may follow.
+    pub next: Option<FolderPath>,
+}
+
+/// What was freed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FreeReport {
+    /// Number of removed files.
+    pub files: u64,
+    /// Their size.
+    pub bytes: u64,
+    /// The members that have confirmed any of them.
+    pub holders: BTreeSet<NodeId>,
+    /// How many of them each member alone has confirmed.
+    pub single: BTreeMap<NodeId, u64>,
+    /// The files that stay.
+    pub kept: Kept,
+    /// The members that could not be asked.
+    pub silent: Silent,
+    /// Why not all files were looked at, if they were not.
+    pub stopped: Option<String>,
+}
+
+#[derive(Debug)]
+enum Stage {
+    /// Between two batches.
+    Ready,
+    /// The disk works on the task with this number.
+    Disk(u64),
+    Asking(Poll),
+    Ended,
+}
+
+/// A path that is being freed, one batch of files after the other.
+#[derive(Debug)]
+pub(super) struct Freeing {
+    folder: FolderId,
+    path: FolderPath,
+    stage: Stage,
+    /// The path after which the next batch begins; none after the last one.
+    next: Option<FolderPath>,
+    /// The files of this batch, each with the members that have confirmed it.
+    batch: Vec<(Candidate, Vec<NodeId>)>,
+    report: FreeReport,
+}
+
+impl Freeing {
+    pub fn new(folder: FolderId, path: FolderPath) -> Freeing {
+        let (next, report) = (Some(FolderPath::default()), FreeReport::default());
+        Freeing { folder, path, stage: Stage::Ready, next, batch: Vec::new(), report }
+    }
+
+    pub fn covers(&self, folder: &FolderId, path: &str) -> bool {
+        self.folder == *folder && is_within(path, &self.path)
+    }
+
+    pub fn awaits(&self, task: u64) -> bool {
+        matches!(self.stage, Stage::Disk(number) if number == task)
+    }
+
+    pub fn poll(&mut self) -> Option<&mut Poll> {
+        if let Stage::Asking(poll) = &mut self.stage { Some(poll) } else { None }
+    }
+
+    /// The members that have not been silent yet.
+    fn members(&self, folder: &Folder) -> Vec<NodeId> {
+        let mut members = folder.vouchers();
+        members.retain(|id| !self.report.silent.contains_key(id));
+        members
+    }
+
+    fn stop(&mut self, why: &str) {
+        self.report.stopped = Some(why.to_owned());
+        self.stage = Stage::Ended;
+    }
+
+    fn ask_disk(&mut self, task: DiskTask, step: &mut Step) {
+        let number = step.number();
+        self.stage = Stage::Disk(number);
+        step.out.push(Effect::AskDisk { folder: self.folder, number, task });
+    }
+
+    pub fn disk_answered(&mut self, result: Result<DiskResult, String>, around: &Surroundings) {
+        self.stage = Stage::Ready;
+        match result {
+            Ok(DiskResult::Stock(Stock { candidates, kept, next })) => {
+                self.report.kept.extend(kept);
+                self.next = next;
+                let folder = around.folders.get(&self.folder).filter(|_| !candidates.is_empty());
+                let Some(folder) = folder else { return };
+                let files =
+                    candidates.iter().map(|one| (Text::first_of(&one.path), one.kind.clone()));
+                let question = Question::Copies(List::first_of(files));
+                let poll = Poll::new(folder.key, self.members(folder), question, around.now);
+                self.stage = Stage::Asking(poll);
+                self.batch = candidates.into_iter().map(|one| (one, Vec::new())).collect();
+            }
+            Ok(DiskResult::Remove(results)) => {
+                for ((file, holders), kept) in self.batch.drain(..).zip(results) {
+                    if let Some(why) = kept {
+                        self.report.kept.add(&file.path, file.kind.bytes(), why);
+                        continue;
+                    }
+                    self.report.files += 1;
+                    self.report.bytes += file.kind.bytes();
+                    if let [only] = holders[..] {
+                        *self.report.single.entry(only).or_default() += 1;
+                    }
+                    self.report.holders.extend(holders);
+                }
+            }
+            Ok(DiskResult::Sweep(kept)) => {
+                self.report.kept.extend(kept);
+                self.stage = Stage::Ended;
+            }
+            Ok(DiskResult::List(_) | DiskResult::Check(_)) => unreachable!("it has no such task"),
+            Err(why) => self.stop(&why),
+        }
+    }
+
+    /// Takes the next step. Returns the report at the end.
+    pub fn advance(&mut self, step: &mut Step) -> Option<FreeReport> {
+        // While the disk may be removing files, this node must go on refusing to confirm them.
+        if !matches!(self.stage, Stage::Disk(_) | Stage::Ended) {
+            match step.around.folders.get(&self.folder).filter(|one| one.view().is_active()) {
+                None => self.stop(HALTED),
+                Some(folder) => match folder.excludes(&self.path) {
+                    None => {}
+                    Some(false) => self.stop(INCLUDED),
+                    Some(true) => self.go_on(folder, step),
+                },
+            }
+        }
+        matches!(self.stage, Stage::Ended).then(|| std::mem::take(&mut self.report))
+    }
+
+    fn go_on(&mut self, folder: &Folder, step: &mut Step) {
+        if let Stage::Asking(poll) = &mut self.stage {
+            if !poll.advance(step) {
+                return;
+            }
+            self.report.silent.append(&mut poll.silent);
+            for (peer, reply) in poll.replies.drain(..) {
+                // A member may have gone, or lost its rights, while others were awaited.
+                match (reply, obstacle(&peer, &folder.key, step.around)) {
+                    (Reply::Copies(held), None) if folder.view().may_write(&peer) => {
+                        let files = self.batch.iter_mut().zip(held.iter());
+                        files.filter(|(_, held)| **held).for_each(|(file, _)| file.1.push(peer));
+                    }
+                    (_, why) => {
+                        _ = self.report.silent.insert(peer, why.unwrap_or(Silence::Refused))
+                    }
+                }
+            }
+            for (file, _) in self.batch.extract_if(.., |(_, holders)| holders.is_empty()) {
+                self.report.kept.add(&file.path, file.kind.bytes(), WhyKept::Unconfirmed);
+            }
+            let files = self.batch.iter().map(|(file, _)| file.clone()).collect();
+            return self.ask_disk(DiskTask::Remove(files), step);
+        }
+        let path = self.path.clone();
+        let Some(after) = self.next.clone() else {
+            return self.ask_disk(DiskTask::Sweep(path), step);
+        };
+        for id in self.members(folder) {
+            self.report.silent.extend(obstacle(&id, &folder.key, step.around).map(|why| (id, why)));
+        }
+        if self.members(folder).is_empty() {
+            return self.stop(ALONE);
+        }
+        self.ask_disk(DiskTask::Stock { path, after }, step);
+    }
+}

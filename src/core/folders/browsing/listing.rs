@@ -1,0 +1,424 @@
+//! Makes one page of a directory or a search, and merges the pages of several devices.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::folders::entry::{Content, Kind};
+use crate::folders::index::{above, is_within};
+use crate::mesh::NodeId;
+use crate::pieces::names::{NAME_BYTES_MAX, PATH_BYTES_MAX, check_path};
+use crate::text::typed::folded;
+use crate::wire::bounded::{List, Text};
+
+/// Maximum number of items of a page.
+pub const ITEMS_MAX: usize = 1_000;
+/// A page takes about this many bytes at most, so that it fits into a frame.
+const PAGE_BYTES: usize = 48 << 10;
+/// The most that an item takes besides its path.
+const ITEM_BYTES: usize = 72;
+
+/// The order of files. Directories come first, by name, because devices may differ in their sizes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Order {
+    /// By path, whatever the case.
+    #[default]
+    Name,
+    /// By size.
+    Largest,
+    /// By date.
+    Newest,
+}
+
+/// The place of an item in an [`Order`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Position {
+    /// 0 for a directory. Files with lower ranks come first.
+    pub rank: u64,
+    /// Its path.
+    pub path: Text<PATH_BYTES_MAX>,
+}
+
+/// A [`Position`] that can be compared.
+type Key = (u64, String, String);
+
+fn key(rank: u64, path: &str) -> Key {
+    (rank, folded(path), path.to_owned())
+}
+
+/// Which page is wanted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ListQuery {
+    /// A directory, or a file, which is then the only item. Empty for the root.
+    pub path: Text<PATH_BYTES_MAX>,
+    /// If not empty, the items are those at any depth whose names have this text, in any case.
+    pub search: Text<NAME_BYTES_MAX>,
+    /// The order.
+    pub order: Order,
+    /// The last item of the previous page.
+    pub after: Option<Position>,
+    /// Maximum number of items.
+    pub limit: u16,
+}
+
+impl ListQuery {
+    fn rank(&self, shape: Shape, extent: &Extent) -> u64 {
+        let descending = |value: u64| (u64::MAX - value).max(1);
+        match self.order {
+            _ if shape == Shape::Directory => 0,
+            Order::Name => 1,
+            Order::Largest => descending(extent.bytes),
+            Order::Newest => descending(extent.modified_ns.max(0).cast_unsigned()),
+        }
+    }
+
+    fn key(&self, item: &Item) -> Key {
+        key(self.rank(item.shape, &item.extent), &item.path)
+    }
+
+    fn limit(&self) -> usize {
+        usize::from(self.limit).clamp(1, ITEMS_MAX)
+    }
+}
+
+/// What an item is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Shape {
+    /// A directory.
+    Directory,
+    /// A symbolic link.
+    Link,
+    /// A file, with the hash of its content unless it is not in the index.
+    File(Option<[u8; 32]>),
+}
+
+impl From<&Kind> for Shape {
+    fn from(kind: &Kind) -> Shape {
+        match kind {
+            Kind::File { content, .. } => Shape::File(Some(content.hash)),
+            Kind::Link { .. } => Shape::Link,
+            Kind::Directory | Kind::Deleted => Shape::Directory,
+        }
+    }
+}
+
+/// A file, or all files below a directory.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Extent {
+    /// Number of files and links.
+    pub files: u64,
+    /// Their size.
+    pub bytes: u64,
+    /// Their latest date, Unix nanoseconds.
+    pub modified_ns: i64,
+}
+
+impl Extent {
+    fn add(&mut self, more: Extent) {
+        self.files += more.files;
+        self.bytes = self.bytes.saturating_add(more.bytes);
+        self.modified_ns = self.modified_ns.max(more.modified_ns);
+    }
+
+    fn widen(&mut self, other: Extent) {
+        self.files = self.files.max(other.files);
+        self.bytes = self.bytes.max(other.bytes);
+        self.modified_ns = self.modified_ns.max(other.modified_ns);
+    }
+}
+
+/// A file, link or directory.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Item {
+    /// Its path in the folder.
+    pub path: Text<PATH_BYTES_MAX>,
+    /// What it is.
+    pub shape: Shape,
+    /// Its size and date.
+    pub extent: Extent,
+}
+
+impl Item {
+    /// The content of a file, if it is known.
+    pub fn content(&self) -> Option<Content> {
+        let Shape::File(hash) = self.shape else { return None };
+        Some(Content { bytes: self.extent.bytes, hash: hash? })
+    }
+
+    /// Whether both are directories, or the same version of a file.
+    fn is_like(&self, other: &Item) -> bool {
+        match (self.content(), other.content(), self.shape, other.shape) {
+            (Some(one), Some(other), ..) => one == other,
+            (.., Shape::File(_), Shape::File(_)) => self.extent == other.extent,
+            _ => self.shape == other.shape,
+        }
+    }
+}
+
+/// The page of one device.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Page {
+    /// The items, in order.
+    pub items: List<Item, ITEMS_MAX>,
+    /// Whether more follow.
+    pub more: bool,
+    /// The files on all pages, with those below their directories.
+    pub total: Extent,
+    /// Whether anything is at the path of the query.
+    pub exists: bool,
+    /// Whether the device has all files that it knows of.
+    pub is_whole: bool,
+}
+
+/// Makes a page from all paths of a device, in any order.
+pub struct Lister<'a> {
+    query: &'a ListQuery,
+    search: String,
+    after: Option<Key>,
+    /// The first items, and one more.
+    items: BTreeMap<Key, Item>,
+    /// The directory of the last path, and the keys of the items that contain it.
+    last: Option<(String, Vec<Key>)>,
+    page: Page,
+}
+
+impl<'a> Lister<'a> {
+    /// An empty page.
+    pub fn new(query: &'a ListQuery) -> Lister<'a> {
+        Lister {
+            query,
+            search: folded(&query.search),
+            after: query.after.as_ref().map(|after| key(after.rank, &after.path)),
+            items: BTreeMap::new(),
+            last: None,
+            page: Page::default(),
+        }
+    }
+
+    /// Whether a path below that of the query is an item.
+    fn is_item(&self, path: &str) -> bool {
+        let (parent, name) = path.rsplit_once('/').unwrap_or(("", path));
+        match self.search.is_empty() {
+            true => parent == &*self.query.path,
+            false => folded(name).contains(&self.search),
+        }
+    }
+
+    /// Adds a path, once. Directories with something in them need not be added.
+    pub fn add(&mut self, path: &str, shape: Shape, bytes: u64, modified_ns: i64) {
+        let top = &*self.query.path;
+        if !is_within(path, top) {
+            return;
+        }
+        self.page.exists = true;
+        let is_directory = shape == Shape::Directory;
+        let extent = Extent { files: u64::from(!is_directory), bytes, modified_ns };
+        let parent = if is_directory { path } else { above(path).next().unwrap_or("") };
+        let last = self.last.take().filter(|(last, _)| last == parent).unwrap_or_else(|| {
+            let way = std::iter::once(parent).chain(above(parent));
+            let items = way.filter(|above| above.len() > top.len() && self.is_item(above));
+            (parent.to_owned(), items.map(|above| key(0, above)).collect())
+        });
+        last.1.iter().for_each(|key| self.insert(key, Shape::Directory, extent));
+        let is_item = !is_directory && (path == top || self.is_item(path));
+        if is_item {
+            self.insert(&key(self.query.rank(shape, &extent), path), shape, extent);
+        }
+        if is_item || !last.1.is_empty() {
+            self.page.total.add(extent);
+        }
+        self.last = Some(last);
+    }
+
+    fn insert(&mut self, key: &Key, shape: Shape, extent: Extent) {
+        if let Some(item) = self.items.get_mut(key) {
+            item.extent.add(extent);
+        } else if self.after.as_ref().is_none_or(|after| key > after) {
+            self.items.insert(key.clone(), Item { path: Text::first_of(&key.2), shape, extent });
+            if self.items.len() > self.query.limit() + 1 {
+                self.items.pop_last();
+            }
+        }
+    }
+
+    /// The page.
+    pub fn finish(self) -> Page {
+        let (count, mut bytes) = (self.items.len(), 0);
+        let items = self.items.into_values().take(self.query.limit()).take_while(|item| {
+            bytes += item.path.len() + ITEM_BYTES;
+            bytes <= PAGE_BYTES
+        });
+        let items = List::first_of(items);
+        Page { more: items.len() < count, items, ..self.page }
+    }
+}
+
+/// An item, and where it is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Listed {
+    /// The item. For a directory, the extent is the largest that any device has.
+    pub item: Item,
+    /// What this disk has of it; none if nothing, or another version.
+    pub here: Option<Extent>,
+    /// The members that have listed it.
+    pub holders: Vec<NodeId>,
+}
+
+/// The pages of all devices as one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Listing {
+    /// The items, in order.
+    pub items: Vec<Listed>,
+    /// The position after which more follow.
+    pub next: Option<Position>,
+    /// The largest total of any device.
+    pub total: Extent,
+    /// The total of this device.
+    pub here: Extent,
+    /// Whether any device has something at the path of the query.
+    pub exists: bool,
+}
+
+/// Merges the members' pages with this device's. Of several versions of a file, the one in this
+/// device's index is listed, or else the newest. `is_hidden` says what the rules here ignore.
+pub fn merge(
+    query: &ListQuery,
+    own: Page,
+    others: Vec<(NodeId, Page)>,
+    is_hidden: impl Fn(&Item) -> bool,
+) -> Listing {
+    let after = Lister::new(query).after;
+    let mut listing = Listing { here: own.total, ..Listing::default() };
+    let mut items: BTreeMap<String, Listed> = BTreeMap::new();
+    // Beyond this, the items of some device are unknown.
+    let mut end: Option<Key> = None;
+    for (id, page) in
+        [(None, own)].into_iter().chain(others.into_iter().map(|(id, p)| (Some(id), p)))
+    {
+        listing.total.widen(page.total);
+        listing.exists |= page.exists;
+        let mut valid = page.items.into_vec();
+        valid.retain(|item| {
+            check_path(&item.path).is_ok()
+                && is_within(&item.path, &query.path)
+                && item.content().is_none_or(|content| content.is_valid())
+                && Some(query.key(item)) > after
+        });
+        let last = valid.iter().map(|item| query.key(item)).max().filter(|_| page.more);
+        end = end.into_iter().chain(last).min();
+        for item in valid.into_iter().filter(|item| id.is_none() || !is_hidden(item)) {
+            let here = id.is_none().then_some(item.extent);
+            let new = || Listed { item: item.clone(), here, holders: Vec::new() };
+            let known = items.entry(item.path.to_string()).or_insert_with(new);
+            let is_indexed = known.here.is_some() && known.item.content().is_some();
+            if known.item.is_like(&item) && item.shape == Shape::Directory {
+                known.item.extent.widen(item.extent);
+            } else if known.item.is_like(&item) {
+                known.item.shape = if is_indexed { known.item.shape } else { item.shape };
+            } else if is_indexed || known.item.extent.modified_ns >= item.extent.modified_ns {
+                continue;
+            } else {
+                *known = new();
+            }
+            known.holders.extend(id);
+        }
+    }
+    let mut items = Vec::from_iter(items.into_values().map(|one| (query.key(&one.item), one)));
+    items.sort_by(|one, other| one.0.cmp(&other.0));
+    if items.len() > query.limit() {
+        end = end.into_iter().chain([items[query.limit() - 1].0.clone()]).min();
+    }
+    items.retain(|(key, _)| end.as_ref().is_none_or(|end| key <= end));
+    listing.items = items.into_iter().map(|(_, listed)| listed).collect();
+    listing.next = end.map(|(rank, _, path)| Position { rank, path: Text::first_of(&path) });
+    listing
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn page<'a>(query: &ListQuery, files: impl IntoIterator<Item = (&'a str, u8)>) -> Page {
+        let mut lister = Lister::new(query);
+        for (path, bytes) in files {
+            lister.add(path, Shape::File(Some([bytes; 32])), bytes.into(), bytes.into());
+        }
+        lister.finish()
+    }
+
+    fn query(path: &str, search: &str) -> ListQuery {
+        let (path, search) = (Text::first_of(path), Text::first_of(search));
+        ListQuery { path, search, limit: 100, ..ListQuery::default() }
+    }
+
+    fn shown(page: &Page) -> Vec<(&str, u64)> {
+        page.items.iter().map(|item| (&*item.path, item.extent.bytes)).collect()
+    }
+
+    #[test]
+    fn directories_have_the_size_of_all_below_them_and_a_search_goes_to_any_depth() {
+        let files = [("a/Tram.jpg", 1), ("b.txt", 2), ("a/trams/x", 4), ("ab/y", 8), ("A.txt", 16)];
+        let root = page(&query("", ""), files);
+        assert_eq!(shown(&root), [("a", 5), ("ab", 8), ("A.txt", 16), ("b.txt", 2)]);
+        assert_eq!((root.total.files, root.total.bytes), (5, 31));
+        assert_eq!(shown(&page(&query("a", ""), files)), [("a/trams", 4), ("a/Tram.jpg", 1)]);
+        assert_eq!(shown(&page(&query("", "TRAM"), files)), [("a/trams", 4), ("a/Tram.jpg", 1)]);
+        assert_eq!(shown(&page(&query("b.txt", ""), files)), [("b.txt", 2)]);
+        assert!(!page(&query("b", ""), files).exists && page(&query("a", "zoo"), files).exists);
+    }
+
+    #[test]
+    fn a_member_lists_nothing_outside_the_query_and_does_not_hide_a_synced_file() {
+        let query = query("a", "");
+        let item = |path| Item {
+            path: Text::first_of(path),
+            shape: Shape::File(Some([9; 32])),
+            extent: Extent { files: 1, bytes: 9, modified_ns: 9 },
+        };
+        let items = List::first_of(["a/../x", "b", "a/hidden", "a/mine", "a/new"].map(item));
+        let theirs = vec![(NodeId([1; 32]), Page { items, ..Page::default() })];
+        let own = page(&query, [("a/mine", 1)]);
+        let all = merge(&query, own, theirs, |item| &*item.path == "a/hidden").items;
+        let found = all.iter().map(|one| (&*one.item.path, one.here.is_some(), one.holders.len()));
+        assert_eq!(Vec::from_iter(found), [("a/mine", true, 0), ("a/new", false, 1)]);
+    }
+
+    #[test]
+    fn a_page_of_long_paths_fits_into_a_frame() {
+        let paths = Vec::from_iter((0..ITEMS_MAX).map(|n| format!("{n:0250}")));
+        let query = ListQuery { limit: u16::MAX, ..query("", "") };
+        let page = page(&query, paths.iter().map(|path| (path.as_str(), 255)));
+        assert!(page.more && postcard::to_stdvec(&page).unwrap().len() <= PAGE_BYTES);
+    }
+
+    proptest! {
+        #[test]
+        fn the_pages_of_several_devices_have_each_item_once(
+            files in prop::collection::btree_map("([abAB]/)?[x-zX]{1,2}", (any::<u8>(), 1..8u8), 0..30),
+            order in prop::sample::select(&[Order::Name, Order::Largest, Order::Newest][..]),
+            search in "x?",
+            limit in 1..5u16,
+        ) {
+            let list = |query: &ListQuery| {
+                let of = |device: u8| {
+                    let held = files.iter().filter(|(_, (_, on))| on >> device & 1 == 1);
+                    page(query, held.map(|(path, (bytes, _))| (path.as_str(), *bytes)))
+                };
+                let others = Vec::from([1, 2].map(|n| (NodeId([n; 32]), of(n))));
+                merge(query, of(0), others, |_| false)
+            };
+            let whole = ListQuery { order, ..query("", &search) };
+            let (mut query, mut found) = (ListQuery { limit, ..whole.clone() }, Vec::new());
+            loop {
+                let Listing { items, next, .. } = list(&query);
+                prop_assert!(items.len() <= usize::from(limit));
+                found.extend(items);
+                let Some(next) = next else { break };
+                query.after = Some(next);
+            }
+            prop_assert_eq!(found, list(&whole).items);
+        }
+    }
+}

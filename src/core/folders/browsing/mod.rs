@@ -1,0 +1,317 @@
+//! Lists, reads and frees the files that this device does not keep, by asking the members.
+//!
+//! ```text
+//! A: query(7, list "2024")     B: reply(7, page)          from B's index
+//! A: ask(path, piece 3)        B: block … block           as for a sync
+//! A: query(8, copies [files])  B: reply(8, working)       the answer to a repeated query
+//!                              B: reply(8, [yes, no])     B has hashed its own files
+//! ```
+//!
+//! [`listing`] makes and merges pages, `poll` asks members, and `serving` answers them. `reading`
+//! fetches one part of a file, and `freeing` removes local files. Nothing here is saved.
+
+mod freeing;
+pub mod listing;
+mod poll;
+mod reading;
+mod serving;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use self::freeing::Freeing;
+pub use self::freeing::{Candidate, FreeReport, Kept, Stock, WhyKept};
+use self::listing::{ListQuery, Page};
+use self::poll::Poll;
+use self::reading::Reading;
+pub use self::reading::{PartWanted, is_part_of};
+use self::serving::Serving;
+use super::entry::Kind;
+use super::event::Effect;
+use super::index::FolderPath;
+use super::key::FolderId;
+use super::link_budget::Need;
+use super::requests::Requests;
+use super::sharing::{OfferRow, Surroundings};
+use crate::mesh::seeded_rng::SeededRng;
+use crate::mesh::{NodeId, Time};
+use crate::pieces::frame::Reject;
+use crate::pieces::names::PATH_BYTES_MAX;
+use crate::wire::bounded::{List, Text};
+
+/// Maximum number of files in one question.
+pub const COPIES_MAX: usize = 256;
+/// Maximum number of errands that are under way. Each read has up to 17.
+const ERRANDS_MAX: usize = 1_024;
+/// How often deadlines are checked while an errand is under way.
+const TICK: Duration = Duration::from_millis(250);
+/// How long a link is held after its last use, for the next click or the next part.
+const LINK_HELD_FOR: Duration = Duration::from_secs(10);
+
+/// A path, and what should be there.
+pub type NamedKind = (Text<PATH_BYTES_MAX>, Kind);
+
+/// What a member is asked.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Question {
+    /// A page of its files.
+    List(ListQuery),
+    /// The sender has stopped holding these files. Which of them does the receiver hold?
+    Copies(List<NamedKind, COPIES_MAX>),
+}
+
+/// A member's answer to a [`Question`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Reply {
+    /// The answer follows, if the question is repeated.
+    Working,
+    /// It does not sync the folder now, or cannot read it.
+    Refused,
+    /// The page.
+    Page(Page),
+    /// For each file, whether the member syncs it and has just read it from its disk.
+    Copies(List<bool, COPIES_MAX>),
+}
+
+/// Why a member has not helped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Silence {
+    /// It is not reachable.
+    Offline,
+    /// It runs a version that cannot be browsed.
+    Older,
+    /// It has not answered in time.
+    NoAnswer,
+    /// It does not sync the folder now, or cannot read it.
+    Refused,
+    /// The member list keeps it and this device apart.
+    Unshared,
+    /// It does not have the requested version of a file.
+    Lacks,
+}
+
+/// The members that have not helped.
+pub type Silent = BTreeMap<NodeId, Silence>;
+
+/// A request of the user. [`Effect::Browsed`] follows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Errand {
+    /// Get the members' pages, of a folder or an offer. Nobody is asked if this device has all.
+    List(ListQuery),
+    /// Fetch a part of a file.
+    Read(PartWanted),
+    /// Remove the local files at and below an excluded path, as far as members hold them.
+    Free(FolderPath),
+}
+
+/// The result of an [`Errand`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// The pages, not checked yet. If one of them is whole, no member counts as silent.
+    Pages(Vec<(NodeId, Page)>, Silent),
+    /// The part is in the buffer of a request, not checked yet.
+    Part {
+        /// The member that has sent it.
+        peer: NodeId,
+        /// The request.
+        request: u64,
+        /// The members that have failed to.
+        silent: Silent,
+    },
+    /// No member has delivered the part.
+    Unavailable(Silent),
+    /// What was freed.
+    Freed(FreeReport),
+}
+
+/// Why an [`Errand`] is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum BrowseError {
+    /// The folder does not run.
+    #[error("the folder is paused or stopped")]
+    NotRunning,
+    /// Too many errands.
+    #[error("too many files are being listed or read; try again")]
+    TooMany,
+}
+
+/// Work for the disk. [`Event::DiskAnswered`](super::event::Event::DiskAnswered) follows. All but
+/// a list begin after the rows so far are saved.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DiskTask {
+    /// List the published files, for a member.
+    List(ListQuery),
+    /// Hash these files, and make sure that they survive a loss of power.
+    Check(Vec<NamedKind>),
+    /// Hash the next files that were synced at or below a path, until it was excluded.
+    Stock {
+        /// The excluded path.
+        path: FolderPath,
+        /// The last path of the previous task.
+        after: FolderPath,
+    },
+    /// Remove these files, unless they have changed or are synced again.
+    Remove(Vec<Candidate>),
+    /// Remove the empty directories at and below an excluded path.
+    Sweep(FolderPath),
+}
+
+/// The result of the [`DiskTask`] with the same name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DiskResult {
+    /// The page.
+    List(Page),
+    /// For each file, whether it is as expected.
+    Check(Vec<bool>),
+    /// The files.
+    Stock(Stock),
+    /// For each file, why it stays; none if it is removed.
+    Remove(Vec<Option<WhyKept>>),
+    /// The files that stay because they were never synced.
+    Sweep(Kept),
+}
+
+/// What an errand may use while it takes a step.
+struct Step<'a> {
+    around: &'a Surroundings<'a>,
+    rng: &'a mut SeededRng,
+    /// The members whose links are needed, and until when.
+    links: &'a mut BTreeMap<NodeId, Time>,
+    out: &'a mut Vec<Effect>,
+}
+
+impl Step<'_> {
+    fn hold_link(&mut self, peer: NodeId) {
+        self.links.insert(peer, self.around.now + LINK_HELD_FOR);
+    }
+
+    /// A number for a query or a task. It is random, so that no answer to an earlier run fits.
+    fn number(&mut self) -> u64 {
+        self.rng.below(u64::MAX)
+    }
+}
+
+/// The errands of this node, by their numbers, and the questions of others.
+#[derive(Debug, Default)]
+pub(super) struct Browsing {
+    lists: BTreeMap<u64, Poll>,
+    reads: BTreeMap<u64, Reading>,
+    frees: BTreeMap<u64, Freeing>,
+    pub serving: Serving,
+    links: BTreeMap<NodeId, Time>,
+}
+
+impl Browsing {
+    fn len(&self) -> usize {
+        self.lists.len() + self.reads.len() + self.frees.len()
+    }
+
+    /// Begins an errand. `offer`: the offer of the folder, if there is one.
+    pub fn begin(
+        &mut self,
+        (id, job): (FolderId, u64),
+        errand: Errand,
+        offer: Option<OfferRow>,
+        around: &Surroundings,
+    ) -> Result<(), BrowseError> {
+        let now = around.now;
+        match (errand, around.folders.get(&id)) {
+            _ if self.len() >= ERRANDS_MAX => return Err(BrowseError::TooMany),
+            (Errand::List(query), folder) => {
+                let (key, members) = match (folder, offer) {
+                    (Some(folder), _) if folder.is_whole() => (folder.key, Vec::new()),
+                    (Some(folder), _) => (folder.key, folder.vouchers()),
+                    (None, Some(OfferRow { from, offer, .. })) => {
+                        (offer.key, offer.writers.iter().copied().chain([from]).collect())
+                    }
+                    (None, None) => return Err(BrowseError::NotRunning),
+                };
+                self.lists.insert(job, Poll::new(key, members, Question::List(query), now));
+            }
+            (_, None) => return Err(BrowseError::NotRunning),
+            (Errand::Read(wanted), _) => _ = self.reads.insert(job, Reading::new(id, wanted, now)),
+            (Errand::Free(path), _) => _ = self.frees.insert(job, Freeing::new(id, path)),
+        }
+        Ok(())
+    }
+
+    /// Takes a member's answer.
+    pub fn replied(&mut self, peer: NodeId, number: u64, reply: Reply, now: Time) {
+        let frees = self.frees.values_mut().filter_map(Freeing::poll);
+        if let Some(poll) = self.lists.values_mut().chain(frees).find(|poll| poll.is(number)) {
+            poll.replied(peer, reply, now);
+        }
+    }
+
+    /// Takes the result of a [`DiskTask`].
+    pub fn disk_answered(
+        &mut self,
+        number: u64,
+        result: Result<DiskResult, String>,
+        around: &Surroundings,
+        out: &mut Vec<Effect>,
+    ) {
+        match self.frees.values_mut().find(|free| free.awaits(number)) {
+            Some(free) => free.disk_answered(result, around),
+            None => {
+                let frees = &self.frees;
+                let is_leaving = |id: &_, path: &_| frees.values().any(|one| one.covers(id, path));
+                self.serving.answer(number, result.ok(), is_leaving, around, out);
+            }
+        }
+    }
+
+    /// Whether a request is for a read. If so, it has ended: with the part, or with a refusal.
+    pub fn request_ended(
+        &mut self,
+        request: (NodeId, u64),
+        result: Result<(), Reject>,
+        now: Time,
+    ) -> bool {
+        let reading = self.reads.values_mut().find(|reading| reading.awaits(request));
+        reading.map(|reading| reading.ended(result, now)).is_some()
+    }
+
+    /// Takes each errand to its next step, and answers those that have ended.
+    pub fn settle(
+        &mut self,
+        around: &Surroundings,
+        rng: &mut SeededRng,
+        requests: &mut Requests,
+        out: &mut Vec<Effect>,
+    ) {
+        self.links.retain(|_, until| *until > around.now);
+        let step = &mut Step { around, rng, links: &mut self.links, out };
+        advance(&mut self.lists, step, |poll, step| poll.pages(step).map(Ok));
+        advance(&mut self.reads, step, |reading, step| reading.advance(requests, step));
+        advance(&mut self.frees, step, |free, step| free.advance(step).map(Outcome::Freed).map(Ok));
+    }
+
+    /// The members to which links are needed.
+    pub fn demands(&self) -> impl Iterator<Item = NodeId> {
+        self.links.keys().copied().filter(|_| self.len() > 0)
+    }
+
+    pub fn need(&self, peer: &NodeId) -> Option<Need> {
+        self.links.contains_key(peer).then_some(Need::Job)
+    }
+
+    pub fn next_wake(&self, now: Time) -> Option<Time> {
+        let tick = (self.len() > 0).then(|| now + TICK);
+        self.links.values().copied().filter(|until| *until > now).chain(tick).min()
+    }
+}
+
+fn advance<T>(
+    errands: &mut BTreeMap<u64, T>,
+    step: &mut Step,
+    mut next: impl FnMut(&mut T, &mut Step) -> Option<Result<Outcome, BrowseError>>,
+) {
+    errands.retain(|job, errand| {
+        let Some(outcome) = next(errand, step) else { return true };
+        step.out.push(Effect::Browsed { job: *job, outcome });
+        false
+    });
+}

@@ -1,0 +1,134 @@
+//! Puts one question to several members.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::{Outcome, Question, Reply, Silence, Silent, Step};
+use crate::folders::event::Effect;
+use crate::folders::frame::FolderFrame;
+use crate::folders::key::FolderKey;
+use crate::folders::sharing::Surroundings;
+use crate::mesh::record::BROWSING;
+use crate::mesh::view::NodeState;
+use crate::mesh::{NodeId, Time};
+
+/// How often a question is repeated. Frames are dropped if a lane is full.
+const REPEAT_EVERY: Duration = Duration::from_secs(2);
+/// How long a member may take to be linked, or to show that it works on the answer.
+pub(super) const SILENT_AFTER: Duration = Duration::from_secs(10);
+/// How long it may work on an answer, besides the time for reading files.
+const WORKING_MAX: Duration = Duration::from_secs(60);
+/// The slowest disk that is waited for, in bytes a second.
+const DISK_RATE_MIN: u64 = 2 << 20;
+
+/// A question that is under way.
+#[derive(Debug)]
+pub(super) struct Poll {
+    key: FolderKey,
+    question: Question,
+    /// None until the first step.
+    number: Option<u64>,
+    until: Time,
+    /// Who has yet to answer, when each was last asked, and when it was last heard.
+    awaited: BTreeMap<NodeId, (Option<Time>, Time)>,
+    pub replies: Vec<(NodeId, Reply)>,
+    pub silent: Silent,
+}
+
+/// Whether a node is linked, or can be.
+pub(super) fn is_reachable(id: &NodeId, around: &Surroundings) -> bool {
+    around.peers.contains_key(id)
+        || around.graph.node(id).is_some_and(|node| node.state == NodeState::Alive)
+}
+
+/// Why a node cannot be asked, if that is known.
+pub(super) fn obstacle(id: &NodeId, key: &FolderKey, around: &Surroundings) -> Option<Silence> {
+    if !around.allows(id, &key.id()) {
+        Some(Silence::Unshared)
+    } else if !is_reachable(id, around) {
+        Some(Silence::Offline)
+    } else if around.access.is_held(id) {
+        Some(Silence::NoAnswer)
+    } else {
+        around.graph.node(id).filter(|node| !node.card.speaks(BROWSING)).map(|_| Silence::Older)
+    }
+}
+
+impl Poll {
+    pub fn new(key: FolderKey, members: Vec<NodeId>, question: Question, now: Time) -> Poll {
+        let bytes: u64 = match &question {
+            Question::List(_) => 0,
+            Question::Copies(files) => files.iter().map(|(_, kind)| kind.bytes()).sum(),
+        };
+        Poll {
+            key,
+            question,
+            number: None,
+            until: now + WORKING_MAX + Duration::from_secs(bytes / DISK_RATE_MIN),
+            awaited: members.into_iter().map(|id| (id, (None, now))).collect(),
+            replies: Vec::new(),
+            silent: Silent::new(),
+        }
+    }
+
+    pub fn is(&self, number: u64) -> bool {
+        self.number == Some(number)
+    }
+
+    pub fn replied(&mut self, peer: NodeId, reply: Reply, now: Time) {
+        let Some((_, heard_at)) = self.awaited.get_mut(&peer) else { return };
+        match (&self.question, &reply) {
+            (_, Reply::Working) => return *heard_at = now,
+            (Question::List(_), Reply::Page(_)) => self.replies.push((peer, reply)),
+            (Question::Copies(files), Reply::Copies(held)) if files.len() == held.len() => {
+                self.replies.push((peer, reply))
+            }
+            _ => _ = self.silent.insert(peer, Silence::Refused),
+        }
+        self.awaited.remove(&peer);
+    }
+
+    /// Asks those who are due. Returns whether nobody is awaited any more.
+    pub fn advance(&mut self, step: &mut Step) -> bool {
+        let Surroundings { me, now, peers, graph, .. } = *step.around;
+        let number = *self.number.get_or_insert_with(|| step.number());
+        self.awaited.remove(&me);
+        self.awaited.retain(|id, (asked_at, heard_at)| {
+            let is_late = now >= self.until.min(*heard_at + SILENT_AFTER);
+            let silence = obstacle(id, &self.key, step.around);
+            if let Some(why) = silence.or(is_late.then_some(Silence::NoAnswer)) {
+                self.silent.insert(*id, why);
+                return false;
+            }
+            step.hold_link(*id);
+            // A node closes the link if it gets a frame that its card does not promise.
+            if !peers.contains_key(id) || graph.node(id).is_none() {
+                *asked_at = None;
+            } else if asked_at.is_none_or(|at| now >= at + REPEAT_EVERY) {
+                *asked_at = Some(now);
+                let (folder, proof) = (self.key.id(), self.key.proof(&me, id));
+                let question = Box::new(self.question.clone());
+                let frame = FolderFrame::Query { folder, number, proof, question };
+                step.out.push(Effect::Send { peer: *id, frame });
+            }
+            true
+        });
+        self.awaited.is_empty()
+    }
+
+    /// Takes a step, and returns the pages once all have come, or one from a member that has all.
+    pub fn pages(&mut self, step: &mut Step) -> Option<Outcome> {
+        let is_whole =
+            |(_, reply): &(_, Reply)| matches!(reply, Reply::Page(page) if page.is_whole);
+        if self.replies.iter().any(is_whole) {
+            self.silent.clear();
+        } else if !self.advance(step) {
+            return None;
+        }
+        let pages = self.replies.drain(..).filter_map(|(id, reply)| match reply {
+            Reply::Page(page) => Some((id, page)),
+            _ => None,
+        });
+        Some(Outcome::Pages(pages.collect(), std::mem::take(&mut self.silent)))
+    }
+}

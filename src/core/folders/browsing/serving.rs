@@ -1,0 +1,115 @@
+//! Answers the questions of other nodes.
+
+use std::collections::BTreeMap;
+
+use super::{DiskResult, DiskTask, NamedKind, Question, Reply};
+use crate::folders::event::Effect;
+use crate::folders::frame::FolderFrame;
+use crate::folders::key::FolderId;
+use crate::folders::sharing::Surroundings;
+use crate::mesh::NodeId;
+use crate::mesh::seeded_rng::SeededRng;
+use crate::pieces::names::check_path;
+use crate::wire::bounded::List;
+
+/// Maximum number of questions of one node that the disk works on. Others wait at their sender.
+const ASKED_MAX: usize = 8;
+
+/// A question that the disk works on.
+#[derive(Debug)]
+struct Asked {
+    peer: NodeId,
+    folder: FolderId,
+    number: u64,
+    /// The files that the disk checks, and where each is among `count` in the question.
+    files: Vec<(usize, NamedKind)>,
+    count: usize,
+}
+
+/// The questions that are being answered, by the numbers of their tasks.
+#[derive(Debug, Default)]
+pub(in crate::folders) struct Serving(BTreeMap<u64, Asked>);
+
+fn reply(peer: NodeId, number: u64, reply: Reply) -> Effect {
+    Effect::Send { peer, frame: FolderFrame::Reply { number, reply: Box::new(reply) } }
+}
+
+impl Serving {
+    /// Takes the question of a node. Returns the files that the node has stopped holding.
+    pub fn asked(
+        &mut self,
+        (peer, id, number): (NodeId, FolderId, u64),
+        (proof, question): (&[u8; 32], Question),
+        around: &Surroundings,
+        rng: &mut SeededRng,
+        out: &mut Vec<Effect>,
+    ) -> Vec<NamedKind> {
+        let folder = around.folders.get(&id).filter(|folder| {
+            folder.key.is_proved_by(proof, &peer, &around.me)
+                && folder.talks_to(&peer)
+                && folder.view().is_active()
+        });
+        // Whoever lacks the key cannot tell from this whether the folder is here.
+        let Some(folder) = folder else {
+            out.push(reply(peer, number, Reply::Refused));
+            return Vec::new();
+        };
+        let earlier = Vec::from_iter(self.0.values().filter(|asked| asked.peer == peer));
+        if earlier.len() >= ASKED_MAX || earlier.iter().any(|asked| asked.number == number) {
+            out.push(reply(peer, number, Reply::Working));
+            return Vec::new();
+        }
+        let mut asked = Asked { peer, folder: id, number, files: Vec::new(), count: 0 };
+        let mut held = Vec::new();
+        let task = match question {
+            Question::List(query) => DiskTask::List(query),
+            Question::Copies(files) => {
+                asked.count = files.len();
+                asked.files.extend(files.into_vec().into_iter().enumerate());
+                asked
+                    .files
+                    .retain(|(_, file)| check_path(&file.0).is_ok() && folder.has_synced(file));
+                held.extend(asked.files.iter().map(|(_, file)| file.clone()));
+                DiskTask::Check(held.clone())
+            }
+        };
+        let number = rng.below(u64::MAX);
+        self.0.insert(number, asked);
+        out.push(Effect::AskDisk { folder: id, number, task });
+        held
+    }
+
+    /// Sends the disk's result, as far as it still holds. `is_leaving`: whether this device may
+    /// be about to remove a file.
+    pub fn answer(
+        &mut self,
+        task: u64,
+        result: Option<DiskResult>,
+        is_leaving: impl Fn(&FolderId, &str) -> bool,
+        around: &Surroundings,
+        out: &mut Vec<Effect>,
+    ) {
+        let Some(Asked { peer, folder: id, number, files, count }) = self.0.remove(&task) else {
+            return;
+        };
+        let folder = around.folders.get(&id);
+        let folder = folder.filter(|folder| folder.talks_to(&peer) && folder.view().is_active());
+        let answer = match folder.zip(result) {
+            Some((folder, DiskResult::List(mut page))) => {
+                page.is_whole = folder.is_whole();
+                Reply::Page(page)
+            }
+            Some((folder, DiskResult::Check(found))) => {
+                let mut held = vec![false; count];
+                for ((at, file), found) in files.iter().zip(found) {
+                    held[*at] = found && folder.has_synced(file) && !is_leaving(&id, &file.0);
+                }
+                Reply::Copies(List::first_of(held))
+            }
+            _ => Reply::Refused,
+        };
+        if around.peers.contains_key(&peer) {
+            out.push(reply(peer, number, answer));
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! People include, exclude and free paths, and list what they do not keep.
+
+use kith_folders::folders::browsing::listing::ListQuery;
+use kith_folders::folders::browsing::{DiskResult, DiskTask, Errand, Outcome};
+use kith_folders::folders::entry::Kind;
+use kith_folders::folders::event::{Command, Event};
+use kith_folders::folders::index::is_within;
+
+use crate::accidents::{Accident, Step};
+use crate::ledger::content;
+use crate::storm::{CALM, REPAIRS, STORM, Storm};
+use crate::world::{KEY, Next, SECOND, Setup, Task, World};
+use crate::{for_each_seed, for_seeds, some_members};
+
+const SELECTABLE: [&str; 7] = ["d", "d", "d/e", "d/e/a", "e", "e/a", "b.txt"];
+const DIRECTORIES: [&str; 3] = ["d", "d/e", "e"];
+const ROLLBACKS: [Accident; 4] = [
+    Accident::LoseIndex,
+    Accident::RollBackIndex,
+    Accident::RollBackFiles,
+    Accident::RollBackBlocks,
+];
+
+impl World {
+    /// `folder include`.
+    pub fn include(&mut self, i: usize, path: &str) {
+        let store = &mut self.machines[i].store;
+        store.sync();
+        store.db.selection.include(path);
+        self.release_secrets(i);
+        self.report_conditions(i);
+    }
+
+    fn report_conditions(&mut self, i: usize) {
+        if let Ok(conditions) = self.machines[i].store.observe() {
+            self.tell(i, Event::Conditions { folder: KEY.id(), conditions });
+        }
+    }
+
+    /// `folder exclude --free`. Returns the number of its outcome.
+    pub fn free(&mut self, i: usize, path: &str) -> u64 {
+        self.exclude(i, path);
+        self.report_conditions(i);
+        self.browse(i, Errand::Free(path.into()))
+    }
+
+    pub fn browse(&mut self, i: usize, errand: Errand) -> u64 {
+        let job = self.ledger.next();
+        if self.machines[i].core.is_some() {
+            self.machines[i].errands.insert(job, errand.clone());
+            self.tell(i, Event::Browse { folder: KEY.id(), job, errand });
+        }
+        job
+    }
+
+    pub fn change_selection(&mut self, i: usize) {
+        let path = SELECTABLE[self.rng.index(SELECTABLE.len())];
+        match self.rng.below(8) {
+            0 => self.exclude(i, path),
+            1..4 => self.include(i, path),
+            4 => _ = self.browse(i, Errand::List(ListQuery { limit: 9, ..ListQuery::default() })),
+            5 => _ = self.free(i, path),
+            // Each of them would count on the others.
+            _ => self.all().for_each(|i| {
+                let at = self.now + self.rng.below(SECOND / 20);
+                self.at(at, Next::Step(i, Step::Free(path)));
+            }),
+        }
+    }
+
+    /// Saves a file under a name that was never used.
+    pub fn add_file(&mut self, i: usize) {
+        let directory = DIRECTORIES[self.rng.index(DIRECTORIES.len())];
+        let path = format!("{directory}/{}", self.ledger.next());
+        self.write(i, &path);
+    }
+
+    pub fn is_freeing(&self, i: usize, path: &str) -> bool {
+        let mut errands = self.machines[i].errands.values();
+        errands.any(|errand| matches!(errand, Errand::Free(top) if is_within(path, top)))
+    }
+
+    /// Does a task on the disk. A file goes only while another member has it, unless a person or an
+    /// accident has taken it from there.
+    pub fn do_disk_task(&mut self, i: usize, number: u64, task: &DiskTask, works: bool) {
+        let result = works.then(|| self.machines[i].store.browse(task));
+        if let (DiskTask::Remove(files), Some(DiskResult::Remove(kept))) = (task, &result) {
+            for (file, _) in files.iter().zip(kept).filter(|(_, kept)| kept.is_none()) {
+                let kind = content(&file.kind);
+                let has = |other: usize| {
+                    self.machines[other].store.tree.files().any(|(_, theirs)| theirs.is_like(&kind))
+                };
+                let is_safe = self.all().any(|other| other != i && has(other));
+                assert!(
+                    is_safe || self.ledger.given_up.contains(&kind),
+                    "member {i} frees the last copy of {}",
+                    file.path
+                );
+                self.ledger.freed += 1;
+                self.notice(i, &file.path, SECOND / 10);
+            }
+        }
+        let result = result.ok_or_else(|| "input/output error".to_owned());
+        self.enqueue(i, Task::Tell(Event::DiskAnswered { number, result }));
+    }
+
+    /// Nobody has deleted a file, so no member may know of a deletion, and all saved files must exist.
+    fn check_nothing_is_deleted(&self) {
+        for i in self.all() {
+            for (path, row) in &self.machines[i].store.db.rows {
+                let is_file = !DIRECTORIES.contains(&&**path);
+                let is_deleted = row.is_shared() && row.entry.kind == Kind::Deleted;
+                assert!(!(is_file && is_deleted), "member {i} has a deletion of {path}");
+            }
+        }
+        self.check_nothing_is_lost();
+    }
+}
+
+/// People only add files. Returns the number of freed ones.
+fn select_in_a_storm(seed: u64) -> u64 {
+    let mut world =
+        World::new(seed, Setup { relay: (seed & 4 == 0).then_some(16), ..some_members(seed) });
+    world.machines[0].store.db.selection.on_demand = seed & 8 == 0;
+    for i in world.all() {
+        world.boot(i);
+        (0..3).for_each(|_| world.add_file(i));
+    }
+    world.write(1, "d/e/a");
+    world.write(1, "b.txt");
+    world.run_for(20 * SECOND);
+    world.stormy = true;
+    let start = world.now;
+    world.plan(12, |_| Step::AddFile);
+    world.plan(16, |_| Step::ChangeSelection);
+    world.plan(4, |_| Step::Begin(Accident::Crash));
+    world.plan(4, |world| world.accident_of(&Accident::PASSING));
+    world.plan(6, |_| Step::BackUp);
+    world.plan(2, |world| world.accident_of(&ROLLBACKS));
+    while world.now < start + STORM + REPAIRS {
+        world.run_for(10 * SECOND);
+        world.check_nothing_is_deleted();
+    }
+    world.stormy = false;
+    for i in world.all() {
+        world.include(i, "");
+        world.meet_others(world.now, i);
+    }
+    world.run_for(REPAIRS);
+    world.all().for_each(|i| _ = world.command(i, Command::Revert));
+    world.run_for(CALM);
+    world.check_nothing_is_deleted();
+    world.calm_down();
+    world.ledger.freed
+}
+
+#[test]
+fn no_include_exclude_or_free_deletes_a_file_elsewhere_or_loses_its_last_copy() {
+    for_seeds(1_000, |seed| _ = select_in_a_storm(seed));
+}
+
+#[test]
+fn those_storms_free_files() {
+    assert!((1..=8).map(select_in_a_storm).sum::<u64>() > 20);
+}
+
+#[test]
+fn the_laws_hold_while_people_edit_and_select() {
+    let storm = Storm { changes: 50, selections: 10, faults: 6, ..Storm::default() };
+    for_each_seed(move |seed| storm.run(seed, some_members(seed)));
+}
+
+#[test]
+fn of_members_that_free_at_the_same_time_one_keeps_each_file() {
+    for_each_seed(|seed| {
+        let mut world = World::new(seed, some_members(seed));
+        world.all().for_each(|i| world.boot(i));
+        (0..8).for_each(|n| _ = world.write(0, &format!("d/{n}")));
+        world.run_for(REPAIRS);
+        for i in world.all() {
+            world.free(i, "d");
+            let pause = world.rng.below(SECOND / 10);
+            world.run_for(pause);
+        }
+        world.run_for(REPAIRS);
+        world.check_nothing_is_deleted();
+        let kept = world.outcomes.values().map(|outcome| match outcome {
+            Ok(Outcome::Freed(report)) => report.kept.files,
+            other => panic!("{other:?}"),
+        });
+        assert!(kept.sum::<u64>() >= 8 && world.outcomes.len() == world.machines.len());
+    });
+}

@@ -1,0 +1,80 @@
+//! The disk's tasks for listing, confirming and freeing files.
+
+use kith_folders::folders::browsing::listing::Lister;
+use kith_folders::folders::browsing::{Candidate, DiskResult, DiskTask, Kept, Stock, WhyKept};
+use kith_folders::folders::filter::is_rules_file;
+use kith_folders::folders::index::{FolderPath, is_within};
+
+use super::Store;
+
+/// Number of files in a batch.
+const BATCH: usize = 3;
+
+impl Store {
+    pub fn browse(&mut self, task: &DiskTask) -> DiskResult {
+        self.sync();
+        let filter = self.filter();
+        match task {
+            DiskTask::List(query) => {
+                let mut lister = Lister::new(query);
+                for (path, row) in &self.db.rows {
+                    let kind = &row.entry.kind;
+                    if kind.is_live() && row.stray.is_none() && !filter.ignores(path, false) {
+                        lister.add(path, kind.into(), kind.bytes(), row.entry.modified_ns);
+                    }
+                }
+                DiskResult::List(lister.finish())
+            }
+            DiskTask::Check(files) => DiskResult::Check(Vec::from_iter(files.iter().map(|file| {
+                !filter.ignores(&file.0, false)
+                    && self.tree.kind(&file.0).is_some_and(|kind| kind.is_like(&file.1))
+            }))),
+            DiskTask::Stock { path, after } => DiskResult::Stock(self.stock(path, after)),
+            DiskTask::Remove(files) => {
+                DiskResult::Remove(Vec::from_iter(files.iter().map(|file| {
+                    let path = &*file.path;
+                    if !filter.selection.excludes(path) || self.db.rows.contains_key(path) {
+                        Some(WhyKept::Failed("it is synced again".into()))
+                    } else if self.tree.nodes.get(path).is_some_and(|node| node.stamp != file.stamp)
+                    {
+                        Some(WhyKept::Changed)
+                    } else {
+                        self.tree.nodes.remove(path);
+                        None
+                    }
+                })))
+            }
+            DiskTask::Sweep(top) => {
+                let paths = self.tree.children(top).into_iter().rev().chain([top.to_string()]);
+                for path in paths.filter(|path| filter.selection.excludes(path)) {
+                    self.tree.remove_if_empty(&path);
+                }
+                DiskResult::Sweep(Kept::default())
+            }
+        }
+    }
+
+    fn stock(&self, top: &str, after: &FolderPath) -> Stock {
+        let filter = self.filter();
+        let mut stock = Stock::default();
+        let parked = self.db.parked.iter().filter(|(path, entry)| {
+            *path > after
+                && is_within(path, top)
+                && entry.kind.has_content()
+                && !is_rules_file(path)
+        });
+        for (path, entry) in parked.take(BATCH) {
+            stock.next = Some(path.clone());
+            let is_free = filter.selection.excludes(path) && !filter.rules_out(path, false);
+            match self.tree.nodes.get(&**path).filter(|_| is_free) {
+                Some(node) if node.seen.kind.is_like(&entry.kind) => {
+                    let (path, kind) = (path.clone(), entry.kind.clone());
+                    stock.candidates.push(Candidate { path, kind, stamp: node.stamp });
+                }
+                Some(node) => stock.kept.add(path, node.seen.kind.bytes(), WhyKept::Changed),
+                None => {}
+            }
+        }
+        stock
+    }
+}

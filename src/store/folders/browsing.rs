@@ -1,0 +1,151 @@
+//! Lists what this device has of a folder, and does the disk's tasks for browsing.
+
+use std::io;
+
+use super::FolderStore;
+use super::freeing;
+use super::root::Root;
+use super::site::{Site, locked};
+use super::stamp::stamp;
+use super::walk::Walk;
+use crate::folders::FolderId;
+use crate::folders::browsing::listing::{Item, ListQuery, Lister, Listing, Page, Shape, merge};
+use crate::folders::browsing::{DiskResult, DiskTask};
+use crate::folders::entry::Content;
+use crate::folders::event::FileState;
+use crate::folders::filter::{Filter, Selection};
+use crate::folders::index::{FolderPath, Row, above, is_within};
+use crate::folders::layout::Part;
+use crate::mesh::NodeId;
+use crate::os::{FileType, Meta};
+use crate::store::pieces::place::split;
+use crate::wire::bounded::List;
+
+pub(super) fn open_root(site: &Site) -> io::Result<Root<'_>> {
+    Root::open(site).map_err(|stop| io::Error::other(stop.to_string()))
+}
+
+impl FolderStore {
+    /// Does a task of the core.
+    pub fn browse(&self, id: &FolderId, task: &DiskTask) -> io::Result<DiskResult> {
+        let site = self.site_or_error(id)?;
+        Ok(match task {
+            DiskTask::List(query) => DiskResult::List(published(&site, query)?),
+            DiskTask::Check(files) => DiskResult::Check(freeing::check(&open_root(&site)?, files)?),
+            DiskTask::Stock { path, after } => {
+                DiskResult::Stock(freeing::stock(&open_root(&site)?, path, after)?)
+            }
+            DiskTask::Remove(files) => DiskResult::Remove(freeing::remove(&site, files)?),
+            DiskTask::Sweep(path) => DiskResult::Sweep(freeing::sweep(&site, path)?),
+        })
+    }
+
+    /// Merges the members' pages with what is on this disk. Also returns what the folder leaves out.
+    pub fn listing(
+        &self,
+        id: &FolderId,
+        query: &ListQuery,
+        pages: Vec<(NodeId, Page)>,
+    ) -> io::Result<(Listing, Filter)> {
+        // A folder that is only offered has nothing here.
+        let Some(site) = self.site(id) else {
+            let selection = Selection { on_demand: true, ..Selection::default() };
+            let filter = Filter { selection, ..Filter::default() };
+            return Ok((merge(query, Page::default(), pages, |_| false), filter));
+        };
+        let root = open_root(&site)?;
+        let filter = &root.conditions.filter;
+        let is_hidden = |item: &Item| filter.rules_out(&item.path, item.shape == Shape::Directory);
+        Ok((merge(query, local(&root, query)?, pages, is_hidden), Filter::clone(filter)))
+    }
+
+    /// A part of a content that is in the folder or in its history, not checked yet.
+    pub fn read_content(
+        &self,
+        (folder, path): (FolderId, FolderPath),
+        content: Content,
+        part: Part,
+    ) -> Option<Vec<u8>> {
+        let mut bytes = vec![0; content.part_bytes(part) as usize];
+        let file = FileState { folder, path, content, stamp: None };
+        // The reason is logged, and the members are asked instead.
+        self.read(&[(file, part)], 0, &mut bytes).ok().map(|()| bytes)
+    }
+}
+
+/// Visits the row of a path, and all below it.
+fn visit(site: &Site, path: &str, mut visit: impl FnMut(&str, Row)) -> io::Result<()> {
+    let tables = site.tables();
+    tables
+        .row(&site.id, path)
+        .map_err(io::Error::other)?
+        .into_iter()
+        .for_each(|row| visit(path, row));
+    tables.visit_rows(&site.id, path, visit).map_err(io::Error::other)
+}
+
+/// The page for a member. It has nothing that is private, held or ignored.
+fn published(site: &Site, query: &ListQuery) -> io::Result<Page> {
+    let conditions = locked(&site.guard).conditions();
+    let mut lister = Lister::new(query);
+    visit(site, &query.path, |path, Row { entry, stray, .. }| {
+        let shape = Shape::from(&entry.kind);
+        if entry.kind.is_live()
+            && stray.is_none()
+            && !conditions.filter.ignores(path, shape == Shape::Directory)
+        {
+            lister.add(path, shape, entry.kind.bytes(), entry.modified_ns);
+        }
+    })?;
+    Ok(lister.finish())
+}
+
+/// The page of this device. The items of a directory are as they are on the disk, and so is all
+/// that is excluded. The index supplies the rest.
+fn local(root: &Root, query: &ListQuery) -> io::Result<Page> {
+    let (site, filter, top) = (root.site, &root.conditions.filter, &*query.path);
+    let is_near = |path: &str| query.search.is_empty() && (path == top || split(path).0 == top);
+    let mut lister = Lister::new(query);
+    visit(site, top, |path, row| {
+        if row.kind().is_live() && !is_near(path) && !filter.selection.excludes(path) {
+            let modified_ns = row.stray.as_ref().map_or(row.entry.modified_ns, |s| s.modified_ns);
+            lister.add(path, row.kind().into(), row.kind().bytes(), modified_ns);
+        }
+    })?;
+    let mut add = |path: &str, meta: &Meta| {
+        let shape = match meta.kind {
+            FileType::Directory => Shape::Directory,
+            FileType::Link => Shape::Link,
+            FileType::Special => return Ok(()),
+            FileType::File => Shape::File(None),
+        };
+        let bytes = if meta.is_file() { meta.bytes } else { 0 };
+        lister.add(path, shape, bytes, if meta.is_dir() { 0 } else { meta.modified_ns() });
+        Ok(())
+    };
+    if query.search.is_empty() {
+        Walk::new(root, 1).run(top, &mut add)?;
+    }
+    let excluded = &filter.selection.excluded;
+    let is_topmost = |path: &&String| !above(path).any(|above| excluded.contains(above));
+    for path in excluded.iter().filter(is_topmost) {
+        let from = if is_within(top, path) { top } else { path };
+        if is_within(from, top) {
+            Walk::new(root, usize::MAX).tolerant().run(from, &mut |path, meta| {
+                let is_new = !is_near(path) && filter.selection.excludes(path);
+                if is_new { add(path, meta) } else { Ok(()) }
+            })?;
+        }
+    }
+    let mut page = lister.finish();
+    let mut items = page.items.into_vec();
+    for item in items.iter_mut().filter(|item| item.shape == Shape::File(None)) {
+        if let Some(row) = site.tables().row(&site.id, &item.path).map_err(io::Error::other)?
+            && root.locate(&item.path)?.is_some_and(|(_, meta)| row.stamp == Some(stamp(&meta)))
+        {
+            item.shape = Shape::File(row.kind().content().map(|content| content.hash));
+        }
+    }
+    page.items = List::first_of(items);
+    Ok(page)
+}

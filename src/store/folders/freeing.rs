@@ -1,0 +1,177 @@
+//! Removes the local files of excluded paths, and confirms to members that files are on this disk.
+
+use std::io;
+use std::ops::ControlFlow;
+
+use super::applier::{Outgoing, Programs};
+use super::browsing::open_root;
+use super::database::Database;
+use super::hash::kind_of;
+use super::history::surface;
+use super::root::{Place, Root};
+use super::site::{Site, locked};
+use super::stamp::{is_as_it_was, stamp};
+use super::walk::Walk;
+use crate::folders::browsing::{COPIES_MAX, Candidate, Kept, NamedKind, Stock, WhyKept};
+use crate::folders::entry::Kind;
+use crate::folders::filter::{TEMPORARY_PREFIX, is_rules_file};
+use crate::folders::index::Stamp;
+use crate::os::{Meta, unless_gone};
+use crate::pieces::names::real;
+use crate::store::pieces::place::split;
+
+/// A batch ends after this many bytes of files, so that space is freed while the rest is hashed.
+const BATCH_BYTES: u64 = 256 << 20;
+/// A batch ends after this many bytes of paths and link targets, so that it fits into a frame.
+const NAMES_BYTES: usize = 24 << 10;
+
+/// The stamp of a file if it has this content, and no database log that would change it.
+fn compare(place: &Place, name: &[u8], meta: &Meta, kind: &Kind) -> io::Result<Option<Stamp>> {
+    let is_like = (!meta.is_file() || meta.bytes == kind.bytes())
+        && Database { dir: &place.dir, name }.stamp(meta)? == stamp(meta)
+        && kind_of(&place.dir, name, meta)?.is_some_and(|found| found.is_like(kind))
+        && stamp(&place.dir.stat(name)?) == stamp(meta);
+    Ok(is_like.then(|| stamp(meta)))
+}
+
+/// Whether each file is on the disk itself, and not only in the index or in memory.
+pub(super) fn check(root: &Root, files: &[NamedKind]) -> io::Result<Vec<bool>> {
+    let is_synced = files.is_empty() || root.top.dir.sync_file_system()?;
+    let check = |(path, kind): &NamedKind| {
+        let Some((place, meta)) = root.locate(path)? else { return Ok(false) };
+        let name = real(split(path).1);
+        let file = meta.is_file().then(|| place.dir.open_file(&name)).transpose()?;
+        if !is_synced || place.submounted {
+            // Windows syncs only files that are open for writing.
+            file.iter().filter(|_| cfg!(unix)).try_for_each(|file| file.sync())?;
+            place.dir.sync()?;
+        }
+        file.iter().for_each(|file| file.drop_cached());
+        Ok(!root.conditions.filter.ignores(path, false)
+            && compare(&place, &name, &meta, kind)?.is_some())
+    };
+    let checked = files.iter().map(|file| {
+        check(file).unwrap_or_else(|error: io::Error| {
+            log::warn!("cannot confirm {}: {error}", root.site.path(&file.0).display());
+            false
+        })
+    });
+    Ok(checked.collect())
+}
+
+/// The next files that were synced at and below an excluded path. Rule files stay, because they
+/// keep other files private.
+pub(super) fn stock(root: &Root, top: &str, after: &str) -> io::Result<Stock> {
+    let site = root.site;
+    let mut stock = Stock::default();
+    let (mut parked, mut bytes, mut names_bytes) = (Vec::new(), 0, 0);
+    let visited = site.tables().visit_parked(&site.id, top, after, |path, entry| {
+        if entry.kind.has_content() && !is_rules_file(path) {
+            bytes += entry.kind.bytes();
+            names_bytes += path.len();
+            names_bytes += if let Kind::Link { target } = &entry.kind { target.len() } else { 0 };
+            parked.push((path.to_owned(), entry.kind));
+        }
+        let is_full =
+            parked.len() >= COPIES_MAX || bytes >= BATCH_BYTES || names_bytes >= NAMES_BYTES;
+        stock.next = is_full.then(|| path.into());
+        if is_full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    });
+    visited.map_err(io::Error::other)?;
+    for (path, kind) in parked {
+        let found = root.locate(&path).and_then(|found| {
+            let found = found.filter(|(_, meta)| !meta.is_dir());
+            let name = real(split(&path).1);
+            found.map(|(place, meta)| compare(&place, &name, &meta, &kind)).transpose()
+        });
+        match found {
+            Ok(None) => {}
+            // Members must learn nothing about files that are still synced, or ignored by now.
+            Ok(_) if !root.conditions.filter.selection.excludes(&path) => {}
+            Ok(_) if root.conditions.filter.rules_out(&path, false) => {
+                stock.kept.add(&path, kind.bytes(), WhyKept::Failed("it is ignored".into()))
+            }
+            Ok(Some(Some(stamp))) => {
+                stock.candidates.push(Candidate { path: path.into(), kind, stamp })
+            }
+            Ok(Some(None)) => stock.kept.add(&path, kind.bytes(), WhyKept::Changed),
+            Err(error) => stock.kept.add(&path, kind.bytes(), WhyKept::Failed(error.to_string())),
+        }
+    }
+    Ok(stock)
+}
+
+/// Removes files. Returns for each why it stays.
+pub(super) fn remove(site: &Site, files: &[Candidate]) -> io::Result<Vec<Option<WhyKept>>> {
+    if files.is_empty() {
+        return Ok(Vec::new());
+    }
+    let _applying = locked(&site.applying);
+    // After a restart, a file that is still in the saved index would count as deleted.
+    if let Some(why) = site.tables().save_error() {
+        return Err(io::Error::other(format!("the index cannot be saved: {why}")));
+    }
+    site.secure_exclusions()?;
+    let (root, programs) = (open_root(site)?, Programs::default());
+    let remove = |file| remove_one(&root, &programs, file);
+    let failed = |error: io::Error| Some(WhyKept::Failed(error.to_string()));
+    Ok(files.iter().map(|file| remove(file).unwrap_or_else(failed)).collect())
+}
+
+fn remove_one(root: &Root, programs: &Programs, file: &Candidate) -> io::Result<Option<WhyKept>> {
+    let (site, path) = (root.site, &*file.path);
+    if !root.conditions.filter.selection.excludes(path)
+        || site.tables().row(&site.id, path).map_err(io::Error::other)?.is_some()
+    {
+        return Err(io::Error::other("it is synced again"));
+    }
+    let Some((place, meta)) = root.locate(path)? else { return Ok(None) };
+    let (dir, name) = (&place.dir, real(split(path).1));
+    let outgoing = Outgoing::open(&place, &name, &meta)?;
+    let lease = outgoing.as_ref().map(|file| programs.keep_out(site, (&place, path), file));
+    let lease = lease.transpose().map_err(|why| io::Error::other(why.to_string()))?.flatten();
+    if (Database { dir, name: &name }).stamp(&dir.stat(&name)?)? != file.stamp {
+        return Ok(Some(WhyKept::Changed));
+    }
+    // What a program saves from now on stays under the name.
+    let aside = format!("{TEMPORARY_PREFIX}freed-{:016x}", file.stamp.0).into_bytes();
+    dir.rename(&name, dir, &aside)?;
+    root.unlist(&place, &name);
+    let is_unchanged = dir.stat(&aside).is_ok_and(|moved| {
+        is_as_it_was(&meta, &moved) && (moved.inode == meta.inode || !place.abilities.inodes)
+    });
+    let removed = match is_unchanged && !lease.is_some_and(|lease| lease.is_contested()) {
+        true => dir.remove_file(&aside).map(|()| None),
+        false => Ok(Some(WhyKept::Changed)),
+    };
+    if !matches!(removed, Ok(None)) {
+        surface((dir, &aside, &meta), &place, path)?;
+    }
+    removed
+}
+
+/// Removes the empty directories at and below an excluded path. Returns the files that were never synced.
+pub(super) fn sweep(site: &Site, top: &str) -> io::Result<Kept> {
+    let root = open_root(site)?;
+    let filter = &root.conditions.filter;
+    let mut kept = Kept::default();
+    Walk::new(&root, usize::MAX).run(top, &mut |path, meta| {
+        if !filter.selection.excludes(path) {
+            return Ok(());
+        }
+        if meta.is_dir() && !meta.mounted {
+            let (above, name) = split(path);
+            return unless_gone(root.place(above)?.dir.remove_dir(&real(name))).map(drop);
+        }
+        let parked = site.tables().parked(&site.id, path).map_err(io::Error::other)?;
+        if !meta.is_dir()
+            && !is_rules_file(path)
+            && !filter.is_litter(path)
+            && parked.is_none_or(|entry| !entry.kind.has_content())
+        {
+            kept.add(path, meta.bytes, WhyKept::Unsynced);
+        }
+        Ok(())
+    })?;
+    Ok(kept)
+}

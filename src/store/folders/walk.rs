@@ -1,0 +1,76 @@
+//! Visits what is on the disk at and below a path, whatever the index and the rules say.
+
+use std::io;
+
+use super::root::{Place, Root, is_barred};
+use crate::os::{Meta, unless_gone};
+use crate::pieces::names::{check_path, portable, real};
+use crate::store::pieces::place::split;
+
+type Visit<'a> = dyn FnMut(&str, &Meta) -> io::Result<()> + 'a;
+
+/// A walk. It passes over kith's own files, and names that cannot be synced.
+pub(super) struct Walk<'a> {
+    root: &'a Root<'a>,
+    depth: usize,
+    is_tolerant: bool,
+}
+
+impl<'a> Walk<'a> {
+    /// A walk that goes this many levels down.
+    pub fn new(root: &'a Root<'a>, depth: usize) -> Walk<'a> {
+        Walk { root, depth, is_tolerant: false }
+    }
+
+    /// Passes over directories that cannot be read. Users exclude paths for that reason.
+    pub fn tolerant(self) -> Walk<'a> {
+        Walk { is_tolerant: true, ..self }
+    }
+
+    /// Visits each directory after what is in it.
+    pub fn run(&self, path: &str, visit: &mut Visit) -> io::Result<()> {
+        if path.is_empty() {
+            self.list(&self.root.top, self.depth, visit)?;
+            return visit(path, &self.root.top.dir.meta()?);
+        }
+        let above = unless_gone(self.root.place(split(path).0));
+        let walked = above.and_then(|above| {
+            above.map_or(Ok(()), |above| self.enter(&above, path, self.depth, visit))
+        });
+        self.tolerate(path, walked)
+    }
+
+    fn tolerate(&self, path: &str, result: io::Result<()>) -> io::Result<()> {
+        match result {
+            Err(error) if self.is_tolerant || is_barred(&error) => {
+                log::debug!("{path} is passed over: {error}");
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
+    fn enter(&self, above: &Place, path: &str, depth: usize, visit: &mut Visit) -> io::Result<()> {
+        let Some(meta) = unless_gone(above.dir.stat(&real(split(path).1)))? else { return Ok(()) };
+        if meta.is_dir()
+            && depth > 0
+            && let Some(place) = unless_gone(self.root.enter(above, path))?
+        {
+            self.list(&place, depth, visit)?;
+        }
+        visit(path, &meta)
+    }
+
+    fn list(&self, place: &Place, depth: usize, visit: &mut Visit) -> io::Result<()> {
+        let slash = if place.path.is_empty() { "" } else { "/" };
+        let mut names = place.dir.list()?;
+        names.sort_unstable();
+        for name in names.iter().filter_map(|name| portable(name).ok()) {
+            let path = format!("{}{slash}{name}", place.path);
+            if check_path(&path).is_ok() && !self.root.conditions.filter.is_private(&path) {
+                self.tolerate(&path, self.enter(place, &path, depth - 1, visit))?;
+            }
+        }
+        Ok(())
+    }
+}

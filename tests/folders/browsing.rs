@@ -1,0 +1,209 @@
+//! Listing and reading the files that only other members have.
+
+use std::io::{Read, Seek, SeekFrom, Write};
+use std::process::{Child, Stdio};
+
+use serde_json::Value;
+
+use crate::common::{Done, control, text};
+use crate::folders::machine::{Machine, column, list, noise, running, share, summary};
+use crate::folders::sharing::{assert_refused, enable_list, until_offered};
+
+/// The last machine has the folder on demand. The first has saved these files.
+pub fn on_demand<const N: usize>(labels: [&str; N], files: &[(&str, &[u8])]) -> [Machine; N] {
+    let machines = running(labels);
+    let (lap, holders) = machines.split_last().expect("machines");
+    files.iter().for_each(|(path, bytes)| holders[0].write(path, bytes));
+    if let [only] = holders {
+        only.add(&[])
+    } else {
+        share(&Vec::from_iter(holders))
+    }
+    lap.join(&holders[0], &["--on-demand"]);
+    holders.iter().for_each(|holder| holder.wait_for(&[lap]));
+    machines
+}
+
+fn ls(machine: &Machine, args: &[&str]) -> Value {
+    machine.folder_json(&[&["ls"], args].concat())
+}
+
+fn cat(machine: &Machine, path: &str) -> Child {
+    let mut command = machine.node().command(&["folder", "cat", path]);
+    command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("started")
+}
+
+/// Reads a file, and does something after its first byte. Returns the output, too.
+fn cat_while(machine: &Machine, path: &str, meanwhile: impl FnOnce()) -> (Vec<u8>, Done) {
+    let mut child = cat(machine, path);
+    let mut bytes = vec![0];
+    let mut stdout = child.stdout.take().expect("piped");
+    stdout.read_exact(&mut bytes).expect("a first byte");
+    meanwhile();
+    stdout.read_to_end(&mut bytes).expect("read");
+    (bytes, Done::of(child.wait_with_output().expect("ended")))
+}
+
+/// A file that is much larger than all buffers between a holder and the reader's pipe.
+fn film() -> Vec<u8> {
+    noise(7, 24 << 20)
+}
+
+#[test]
+fn a_folder_on_demand_downloads_nothing_and_lists_searches_and_reads_everything() {
+    let photo = noise(1, 300_000);
+    let files: [(&str, &[u8]); 5] = [
+        ("2024/may/Tram 1.jpg", &photo),
+        ("2024/Über.txt", b"text"),
+        ("2023/empty", b""),
+        ("2024/id.key", b"secret"),
+        (".kithignore", b"*.key\n"),
+    ];
+    let [nas, lap] = on_demand(["nas", "lap"], &files);
+    assert_eq!(Vec::from_iter(lap.files().into_keys()), [".kithignore"]);
+
+    let listed = ls(&lap, &["notes/2024"]);
+    assert_eq!(column(&listed["entries"], "relative"), ["2024/may", "2024/Über.txt"]);
+    assert_eq!(column(&listed["entries"], "here"), ["none", "none"]);
+    assert_eq!(
+        (&listed["entries"][0]["bytes"], &listed["bytes"]),
+        (&300_000.into(), &300_004.into())
+    );
+    assert!(listed["folders"].is_array(), "the released fields stay");
+    let shown = lap.folder(&["ls", "notes/"]);
+    assert!(
+        shown.contains("2024/") && shown.contains("nas") && shown.contains("on demand"),
+        "{shown}"
+    );
+    assert!(lap.folder(&["ls", "notes"]).contains("options"), "a name alone shows the status");
+    for (text, found) in
+        [("tram", &["2024/may/Tram 1.jpg"][..]), ("üBER", &["2024/Über.txt"]), ("key", &[])]
+    {
+        assert_eq!(column(&ls(&lap, &["notes", "--find", text])["entries"], "relative"), found);
+    }
+
+    assert_eq!(cat_while(&lap, "notes/2024/may/Tram 1.jpg", || {}).0, photo);
+    assert_eq!(lap.folder(&["cat", "notes/2023/empty"]), "");
+    assert_eq!(nas.folder(&["cat", "notes/2024/Über.txt"]), "text");
+    assert_refused(lap.try_folder(&["cat", "notes/2024/id.key"]), "no such file");
+    assert_refused(lap.try_folder(&["cat", "notes/2024"]), "not a regular file");
+    assert_refused(lap.try_folder(&["cat", "notes/.kith/folder"]), "never synced");
+    assert_eq!(lap.files().len(), 1, "reading keeps nothing");
+}
+
+#[test]
+fn a_listing_has_more_entries_than_one_page() {
+    let [nas, lap] = on_demand(["nas", "lap"], &[]);
+    nas.fill("many", 1_300);
+    lap.write("many/mine", "saved here");
+    nas.wait_for(&[&lap]);
+    let listed = ls(&lap, &["notes/many", "--sort", "largest"]);
+    let sizes = Vec::from_iter(list(&listed["entries"]).iter().map(|one| one["bytes"].as_u64()));
+    assert!(sizes.len() == 1_301 && sizes.is_sorted_by(|one, next| one >= next));
+}
+
+#[test]
+fn what_an_absent_member_has_is_unknown_and_not_missing() {
+    let [mut nas, lap] = on_demand(["nas", "lap"], &[("a/b", b"text")]);
+    nas.folder(&["pause", "notes"]);
+    assert_refused(lap.try_folder(&["cat", "notes/a/b"]), "nas has paused the folder");
+    nas.stop();
+    lap.until("nas is gone", |status| status["members"][0]["presence"] != "online");
+    crate::common::wait_until("nas is offline", || lap.node().sees(&nas.id) != "alive");
+    assert_refused(lap.try_folder(&["cat", "notes/a/b"]), "nas is offline");
+    assert_refused(lap.try_folder(&["ls", "notes/a"]), "nas is offline");
+    assert!(lap.folder(&["ls", "notes/"]).contains("nas is offline, so its files are not listed"));
+}
+
+#[test]
+fn a_read_outlasts_one_of_two_holders_and_fails_with_the_last() {
+    let film = film();
+    let [mut nas, mut desk, lap] = on_demand(["nas", "desk", "lap"], &[("film", &film)]);
+    let (bytes, done) = cat_while(&lap, "notes/film", || nas.crash());
+    assert_eq!((summary(&bytes), done.code), (summary(&film), Some(0)), "{done:?}");
+
+    let (bytes, done) = cat_while(&lap, "notes/film", || desk.crash());
+    assert!(bytes.len() < film.len() && film.starts_with(&bytes));
+    assert!(done.stderr.contains("desk is offline"), "{done:?}");
+    assert_refused(done, "the output is incomplete");
+}
+
+#[test]
+fn a_read_never_mixes_versions_here_or_from_a_member() {
+    let [nas, lap] = on_demand(["nas", "lap"], &[]);
+    let old = film();
+    for reader in [&lap, &nas] {
+        nas.write_atomically("film", &old);
+        nas.wait_for(&[&lap]);
+        let (bytes, done) = cat_while(reader, "notes/film", || {
+            let mut file =
+                std::fs::File::options().write(true).open(nas.path("film")).expect("open");
+            file.seek(SeekFrom::End(-9))
+                .and_then(|_| file.write_all(b"new scene"))
+                .expect("written");
+        });
+        assert!(bytes.len() < old.len() && old.starts_with(&bytes));
+        assert_refused(done, "the output is incomplete");
+    }
+}
+
+#[test]
+fn an_old_version_is_read_from_the_member_that_keeps_it() {
+    let [desk, nas, lap] = on_demand(["desk", "nas", "lap"], &[("plan", b"first")]);
+    desk.write_atomically("plan", "second");
+    desk.wait_for(&[&nas, &lap]);
+    for reader in [&lap, &nas, &desk] {
+        assert_eq!(reader.folder(&["cat", "notes/plan", "--version", "1"]), "first");
+        assert_eq!(reader.folder(&["cat", "notes/plan"]), "second");
+    }
+    assert_refused(lap.try_folder(&["cat", "notes/plan", "--version", "2"]), "version 2");
+}
+
+#[test]
+fn an_offer_shows_its_size_and_files_until_it_is_unshared() {
+    let [nas, lap] = running(["nas", "lap"]);
+    enable_list(&nas, &[&lap]);
+    nas.write("2024/a", noise(1, 5_000));
+    nas.add(&[]);
+    nas.folder(&["share", "notes", "--with", &lap.id]);
+    until_offered(&lap, 1);
+    let size = || lap.node().json("folders")["offers"][0]["size"].take();
+    crate::common::wait_until("the size is known", || size()["whole"] == true);
+    assert_eq!(size()["bytes"], 5_000);
+    assert!(lap.node().tell(&["folders"]).contains(" free)"));
+    assert_eq!(column(&ls(&lap, &["notes/2024"])["entries"], "relative"), ["2024/a"]);
+
+    lap.folder(&["accept", "notes", "--on-demand"]);
+    nas.wait_for(&[&lap]);
+    assert!(lap.files().is_empty());
+    nas.folder(&["unshare", "notes", "--with", &lap.id]);
+    lap.until("it is unshared", |status| status["restriction"] == "excluded");
+    assert!(list(&ls(&lap, &["notes/"])["entries"]).is_empty());
+    assert_refused(lap.try_folder(&["cat", "notes/2024/a"]), "nas no longer shares");
+}
+
+#[test]
+fn only_passive_types_are_inline_and_a_key_opens_only_its_folder() {
+    let page = b"<script>alert(1)</script>";
+    let [_nas, lap] =
+        on_demand(["nas", "lap"], &[("a.svg", page), ("a.html", page), ("a.png", page)]);
+    let get = |path: &str, more: &str| {
+        let route = format!("GET /api/v1/folders/content?path={}{more}", lap.path(path).display());
+        control::request(&lap.node().state, &route, None).expect("an answer")
+    };
+    for (path, expected) in [("a.svg", "attachment"), ("a.html", "attachment"), ("a.png", "inline")]
+    {
+        let answer = get(path, "&inline=true");
+        let header = |name: &str| answer.headers()[name].to_str().expect("text");
+        let kind = if expected == "inline" { "image/png" } else { "application/octet-stream" };
+        assert!(header("content-disposition").starts_with(expected), "{path}");
+        assert_eq!((header("content-type"), header("x-content-type-options")), (kind, "nosniff"));
+        assert!(header("content-security-policy").starts_with("sandbox;"));
+    }
+    let ask = serde_json::json!({"folder": "notes"});
+    let made = control::request(&lap.node().state, "POST /api/v1/folders/key", Some(&ask));
+    let made = made.expect("an answer").into_body().read_to_string().expect("text");
+    let key = format!("&key={}", text(&serde_json::from_str::<Value>(&made).expect("JSON")["key"]));
+    let statuses = [("a.png", &*key), ("../notes/a.png", &key), ("a.png", "&key=guess")];
+    assert_eq!(statuses.map(|(path, key)| get(path, key).status().as_u16()), [200, 404, 404]);
+}

@@ -1,0 +1,197 @@
+//! Including paths below exclusions, and freeing the space of excluded ones.
+
+use crate::folders::browsing::on_demand;
+use crate::folders::machine::{
+    Machine, converge, list, mentions, names, noise, running, sharing, sync,
+};
+use crate::folders::mounts::Disk;
+use crate::folders::sharing::{assert_refused, until_offered};
+
+fn free(machine: &Machine, path: &str) -> crate::common::Done {
+    machine.try_folder(&["exclude", &format!("notes/{path}"), "--free"])
+}
+
+#[test]
+fn the_deepest_rule_wins_down_to_one_file_and_after_a_restart() {
+    let [nas, mut lap] = sharing(["nas", "lap"]);
+    lap.folder(&["exclude", "notes/a", "notes/b"]);
+    lap.folder(&["include", "notes/a/x/0", "notes/a/y"]);
+    lap.folder(&["exclude", "notes/a/y/1"]);
+    lap.crash();
+    lap.start();
+    ["a/x", "a/y", "b", "c"].iter().for_each(|dir| nas.fill(dir, 2));
+    sync(&[&nas, &lap]);
+    assert_eq!(names(&lap.files()), ["a/x/0", "a/y/0", "c/0", "c/1"]);
+
+    // The watcher must reach an included file through its excluded directories.
+    lap.write_atomically("a/x/0", "edited");
+    nas.until_has("a/x/0", "edited");
+    lap.folder(&["exclude", "notes/a"]);
+    lap.sh("rm -r notes/a");
+    sync(&[&lap, &nas]);
+    assert_eq!(nas.files().len(), 8);
+    lap.folder(&["include", "notes"]);
+    assert_eq!(converge(&[&lap, &nas]).len(), 8);
+}
+
+#[test]
+fn a_file_that_is_saved_outside_the_selection_is_synced_or_reported() {
+    let [nas, lap] = on_demand(["nas", "lap"], &[("a/old", b"old"), ("a/both", b"theirs")]);
+    lap.write("a/new", "new");
+    nas.until_has("a/new", "new");
+    nas.write_atomically("a/new", "edited");
+    lap.until_has("a/new", "edited");
+    lap.write("a/both", "ours");
+    sync(&[&lap, &nas, &lap]);
+    let texts = Vec::from_iter(nas.files().into_values());
+    assert!(
+        ["ours", "theirs", "old"].iter().all(|text| texts.contains(&text.to_string())),
+        "{texts:?}"
+    );
+
+    lap.folder(&["exclude", "notes/a"]);
+    lap.folder(&["rescan", "notes"]);
+    assert!(list(&lap.status()["unselected"]).is_empty(), "they are as they were synced");
+    lap.write("a/deep/scan.pdf", "only here");
+    let status = lap.until("it is reported", |status| mentions(&status["unselected"], "scan.pdf"));
+    assert!(mentions(&status["notices"], "not synced: a/deep/scan.pdf"), "{status:#}");
+    lap.folder(&["include", "notes/a/deep/scan.pdf"]);
+    nas.until_has("a/deep/scan.pdf", "only here");
+    lap.until("the report has ended", |status| list(&status["unselected"]).is_empty());
+}
+
+#[test]
+fn deleting_or_renaming_on_a_device_on_demand_touches_only_what_it_has() {
+    let [nas, lap] =
+        on_demand(["nas", "lap"], &[("a/1", b"1"), ("a/2", b"2"), ("b/1", b"3"), ("b/2", b"4")]);
+    lap.folder(&["include", "notes/a/1", "notes/b/1"]);
+    sync(&[&nas, &lap]);
+    lap.sh("rm -r notes/a; mv notes/b notes/c");
+    sync(&[&lap, &nas]);
+    assert_eq!(names(&nas.files()), ["a/2", "b/2", "c/1"]);
+}
+
+#[test]
+fn a_member_that_renames_an_included_directory_raises_no_alert() {
+    let [nas, lap] = on_demand(["nas", "lap"], &[]);
+    nas.fill("trip", 60);
+    lap.folder(&["include", "notes/trip"]);
+    sync(&[&nas, &lap]);
+    nas.sh("mv notes/trip notes/lisbon");
+    sync(&[&nas, &lap]);
+    // A pause judges the changes so far.
+    lap.folder(&["pause", "notes"]);
+    assert!(list(&lap.status()["alerts"]).is_empty(), "{:#}", lap.status());
+    assert_eq!(nas.files().len(), 60);
+}
+
+#[test]
+fn free_removes_only_unchanged_files_that_a_member_has_on_its_disk() {
+    let [nas, mut lap] = sharing(["nas", "lap"]);
+    nas.fill("old/deep", 300);
+    for name in ["edited", "rotten", "open"] {
+        nas.write(&format!("old/{name}"), name);
+    }
+    nas.sh("ln -s edited notes/old/link");
+    sync(&[&nas, &lap]);
+    lap.folder(&["exclude", "notes/old"]);
+    lap.sh("cp -p notes/old/edited was; printf EDITED >notes/old/edited; touch -r was notes/old/edited");
+    lap.write("old/new", "only here");
+    let _open = std::fs::File::options().append(true).open(lap.path("old/open")).expect("opened");
+    // No notice tells nas of a write through a name outside the folder.
+    nas.sh("ln notes/old/rotten other; printf ROTTEN >other");
+
+    let done = free(&lap, "old");
+    for line in [
+        "in 301 files, confirmed by nas",
+        "only one confirmed copy remains of 301 files, on nas",
+        "old/edited: it has changed here",
+        "old/new: it was never synced",
+        "old/rotten: no other member has confirmed",
+        "has it open",
+    ] {
+        assert!(done.stdout.contains(line), "{line}: {done:?}");
+    }
+    assert_refused(done, "4 files must stay");
+    assert_eq!(names(&lap.files()), ["old/edited", "old/new", "old/open", "old/rotten"]);
+    assert!(!lap.path("old/deep").exists());
+    lap.crash();
+    lap.start();
+    sync(&[&lap, &nas]);
+    assert_eq!(nas.files().len(), 304);
+    assert!(nas.status()["safety"]["only_here"].as_u64() >= Some(301), "{:#}", nas.status());
+}
+
+#[test]
+fn neither_an_absent_member_nor_one_that_has_excluded_a_file_counts_as_its_copy() {
+    let [mut nas, desk, lap] = sharing(["nas", "desk", "lap"]);
+    nas.fill("a", 2);
+    nas.fill("b", 2);
+    sync(&[&nas, &desk, &lap]);
+    let done = free(&lap, "b");
+    assert!(done.code == Some(0) && !done.stdout.contains("only one"), "{done:?}");
+
+    nas.stop();
+    desk.folder(&["exclude", "notes/a/0"]);
+    let done = free(&lap, "a");
+    assert!(done.stdout.contains("so its copies do not count"), "{done:?}");
+    assert_refused(done, "1 file must stay");
+    assert_eq!(names(&lap.files()), ["a/0"]);
+    assert_refused(free(&desk, "a"), "2 files must stay");
+    assert_eq!(desk.files().len(), 4);
+}
+
+#[test]
+fn members_that_free_at_the_same_time_keep_a_copy() {
+    let [nas, lap] = sharing(["nas", "lap"]);
+    nas.fill("a", 600);
+    let all = converge(&[&nas, &lap]);
+    let freeing = [&nas, &lap].map(|machine| {
+        let mut command = machine.node().command(&["folder", "exclude", "notes/a", "--free"]);
+        std::thread::spawn(move || command.output().expect("it runs").status.success())
+    });
+    assert_ne!(freeing.map(|thread| thread.join().expect("no panic")), [true, true]);
+    [&nas, &lap].iter().for_each(|machine| _ = machine.folder(&["include", "notes/a"]));
+    assert_eq!(converge(&[&nas, &lap]), all);
+}
+
+#[test]
+fn state_from_before_a_free_deletes_nothing() {
+    let [nas, mut lap] = sharing(["nas", "lap"]);
+    nas.fill("a", 3);
+    let all = converge(&[&nas, &lap]);
+    let state = lap.node().state.clone();
+    lap.stop();
+    lap.sh(&format!("cp -a {} backup", state.display()));
+    lap.start();
+    sync(&[&lap, &nas]);
+    assert_eq!(free(&lap, "a").code, Some(0));
+    lap.stop();
+    lap.sh(&format!("rm -r {0}; mv backup {0}", state.display()));
+    lap.start();
+    lap.until("the deletions are held", |status| !list(&status["holds"]).is_empty());
+    lap.folder(&["revert", "notes"]);
+    assert_eq!(converge(&[&lap, &nas]), all);
+}
+
+#[test]
+#[ignore = "system: needs root, to mount a disk"]
+fn a_folder_that_does_not_fit_is_announced_reported_whole_and_freed() {
+    let [nas, lap] = running(["nas", "lap"]);
+    let Some(_disk) = Disk::in_memory(&lap.path(""), 20) else { return };
+    (0..40).for_each(|n| nas.write(&format!("{}/{n}", n % 2), noise(n + 1, 1 << 20)));
+    nas.add(&[]);
+    nas.folder(&["rescan", "notes"]);
+    nas.folder(&["share", "notes", "--with", &lap.id]);
+    until_offered(&lap, 1);
+    let done = lap.try_folder(&["accept", "notes", "notes"]);
+    assert!(
+        done.stderr.contains("needs 40 MiB") && done.stderr.contains("--on-demand"),
+        "{done:?}"
+    );
+    lap.until("the whole shortfall is shown", |status| mentions(status, "all of them need 21"));
+    lap.folder(&["exclude", "notes/0", "notes/1", "--free"]);
+    assert!(lap.files().is_empty());
+    sync(&[&lap, &nas]);
+    assert_eq!(nas.files().len(), 40);
+}

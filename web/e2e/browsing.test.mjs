@@ -1,0 +1,133 @@
+// A folder that stays on another device: it is chosen from, searched, viewed and freed.
+
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { inspect, SCREENS } from "./harness/inspect.mjs";
+import { photo, video } from "./harness/media.mjs";
+import { suite } from "./harness/suite.mjs";
+import { until } from "./harness/wait.mjs";
+
+const SYNC_MS = 60_000;
+const VIDEO_S = 60;
+const SCRIPT = '<svg xmlns="http://www.w3.org/2000/svg"><script>alert(1)</script></svg>';
+const world = suite();
+
+const mine = (five, path = "") => join(five.home, "photos", path);
+const theirs = (five, path = "") => join(five.home, "bob/photos", path);
+const browse = (visit, five, more = {}) => visit.page.goto(`${five.alice.origin}/#/folders?${new URLSearchParams({ folder: join(five.home, "photos"), ...more })}`);
+const entry = (page, path) => page.locator(`[data-entry="${path}"]`);
+const isDecoded = (image) => until("the picture is decoded", () => image.evaluate((one) => one.naturalWidth > 0));
+
+test("an offer shows its size, and only the checked directories are downloaded", world.page({}, async (visit, t, five) => {
+  const { page } = visit;
+  const files = {
+    "2023/beach.jpg": await photo(page, 200),
+    "2024/may/Tram 28.jpg": await photo(page, 45),
+    "2024/may/film.webm": await video(page, VIDEO_S),
+    "2024/june/hill.jpg": await photo(page, 120),
+    "2024/notes.txt": "first <b>draft</b>\n",
+    "2024/logo.svg": SCRIPT,
+  };
+  for (let number = 0; number < 9; number += 1) files[`2024/may/IMG_${number}.jpg`] = await photo(page, 40 * number);
+  for (const [path, bytes] of Object.entries(files)) {
+    mkdirSync(dirname(theirs(five, path)), { recursive: true });
+    writeFileSync(theirs(five, path), bytes);
+  }
+  await five.bob.ask("folder", "add", theirs(five));
+  await five.bob.ask("folder", "rescan", "photos");
+  await five.bob.ask("folder", "share", "photos", "--with", "alice");
+  await page.click('[data-attention=offer]:has-text("MiB (") [data-fix=accept]');
+  await page.uncheck('[data-choose=""]');
+  await page.waitForSelector('.choice .advice:has-text("0 B of")');
+  await page.click('[aria-label="Open 2024"]');
+  await page.check('[data-choose="2024/june"]');
+  await page.waitForSelector('.choice .advice:has-text("KiB of"):has-text("are free there")');
+  await inspect(visit, "choose");
+  await page.click("dialog [type=submit]");
+  await until("june has arrived", () => existsSync(mine(five, "2024/june/hill.jpg")), SYNC_MS);
+  await five.bob.ask("folder", "wait", "photos");
+  assert.deepEqual([readdirSync(mine(five)).sort(), readdirSync(mine(five, "2024"))], [[".kith", "2024"], ["june"]]);
+}));
+
+for (const [screen, options] of Object.entries(SCREENS)) {
+  test(`${screen}: a remote photo is found and viewed, also in the grid`, world.page(options, async (visit, t, five) => {
+    const { page } = visit;
+    await browse(visit, five, { dir: "2024" });
+    await entry(page, "2024/may").locator(':text("on bob")').waitFor();
+    await inspect(visit, `remote-list-${screen}`);
+    await browse(visit, five, { dir: "2023" });
+    await page.fill("[name=folder-search]", "tram");
+    await entry(page, "2024/may/Tram 28.jpg").locator(".name").click();
+    await isDecoded(page.locator(".stage img"));
+    await inspect(visit, `remote-photo-${screen}`);
+    await page.keyboard.press("Escape");
+
+    await browse(visit, five, { dir: "2024/may" });
+    await page.selectOption("[name=folder-sort]", "largest");
+    await page.waitForSelector('[data-entry="2024/may/film.webm"]:first-child');
+    await page.click("[name=grid]");
+    await page.waitForSelector(".grid img");
+    for (const number of [0, 1, 2]) await isDecoded(page.locator(".grid img").nth(number));
+    await inspect(visit, `remote-grid-${screen}`);
+    assert.ok(!existsSync(mine(five, "2024/may")));
+  }));
+}
+
+test("a remote video is sought without loading what lies before", world.page({}, async (visit, t, five) => {
+  const { page } = visit;
+  const starts = [];
+  page.on("request", (request) => starts.push(Number(/^bytes=(\d+)-/.exec(request.headers().range ?? "")?.[1] ?? 0)));
+  await browse(visit, five, { dir: "2024/may" });
+  await entry(page, "2024/may/film.webm").locator(".name").click();
+  const player = page.locator(".stage video");
+  await until("its length is known", () => player.evaluate((one, seconds) => one.duration === seconds, VIDEO_S));
+  const brightness = await player.evaluate(async (one) => {
+    one.currentTime = 50.5;
+    await new Promise((done) => one.addEventListener("seeked", done));
+    const pen = new OffscreenCanvas(640, 360).getContext("2d");
+    pen.drawImage(one, 0, 0);
+    return pen.getImageData(5, 5, 1, 1).data[0];
+  });
+  assert.ok(Math.abs(brightness - 4 * 50) < 4, `the frame has the brightness ${brightness}`);
+  assert.ok(Math.max(...starts) > readFileSync(theirs(five, "2024/may/film.webm")).length / 2, "a later range was requested");
+  await visit.shot("remote-video");
+}));
+
+test("text, SVG and old versions are shown as text, and run nothing", world.page({}, async (visit, t, five) => {
+  const { page } = visit;
+  await browse(visit, five, { dir: "2024" });
+  await entry(page, "2024/logo.svg").locator(".name").click();
+  assert.equal(await page.textContent(".stage pre"), SCRIPT);
+  await page.keyboard.press("ArrowRight");
+  await page.waitForSelector('.stage pre:has-text("first <b>draft</b>")');
+  const [download] = await Promise.all([page.waitForEvent("download"), page.click("dialog [name=download]")]);
+  assert.equal(readFileSync(await download.path(), "utf8"), "first <b>draft</b>\n");
+  await page.keyboard.press("Escape");
+  const withoutKey = await page.request.get(`${five.alice.origin}/api/v1/folders/content?path=${mine(five, "2024/notes.txt")}`);
+  assert.equal(withoutKey.status(), 401, "the cookie alone opens no file");
+
+  await entry(page, "2024/notes.txt").locator(".keep").click();
+  await page.waitForSelector('[data-entry="2024/notes.txt"][data-here=all]');
+  writeFileSync(mine(five, "2024/notes.txt"), "second\n");
+  await five.alice.ask("folder", "wait", "photos");
+  await entry(page, "2024/notes.txt").locator(".versions").click();
+  await page.click('dialog li:has-text("Version 1") .view');
+  await page.waitForSelector('.stage pre:has-text("first <b>draft</b>")');
+  await inspect(visit, "old-version");
+}));
+
+test("a directory is freed, and a holder that is gone is named", world.page({}, async (visit, t, five) => {
+  const { page } = visit;
+  await browse(visit, five, { dir: "2024" });
+  await entry(page, "2024/june").locator(".free").click();
+  await page.click("dialog [name=yes]");
+  await page.waitForSelector('dialog :text("Only one confirmed copy remains of 1 file, on bob.")');
+  await inspect(visit, "freed");
+  await page.keyboard.press("Escape");
+  await page.waitForSelector('[data-entry="2024/june"][data-here=none]');
+  assert.deepEqual([existsSync(mine(five, "2024/june")), existsSync(theirs(five, "2024/june/hill.jpg"))], [false, true]);
+  await five.bob.kill();
+  await page.waitForSelector('#browser .advice:has-text("bob is offline")');
+}));

@@ -1,0 +1,103 @@
+// The tree in which the user chooses what to keep of an offered folder, and the dialog that frees a path.
+
+import { get, post } from "../api";
+import { confirmed, sheet } from "../dialog";
+import { button, h, muted, setText } from "../dom";
+import { failureOf } from "../failure";
+import type { Excluded, FolderListing, ListedEntry } from "../shapes";
+import { count, size, visible } from "../words";
+import type { Choice } from "./choice";
+import { freedLines, silentLine } from "./words";
+
+const PAGE = 200;
+
+/** Adds the tree to the dialog that accepts an offer. `directory` is the input for its place. */
+export function addTree(box: HTMLElement, offer: string, directory: HTMLInputElement, choice: Choice): void {
+  const boxes = new Map<string, HTMLInputElement>();
+  const summary = h("p", { class: "advice", role: "status" }, "Asking for the size…");
+  const top = h("ul", {});
+  let whole: FolderListing | undefined;
+  const list = (more: Record<string, string>): Promise<FolderListing> => get(`folders/listing?${new URLSearchParams({ offer, ...more })}`);
+
+  function update(): void {
+    for (const [path, input] of boxes) {
+      input.checked = choice.has(path);
+      input.indeterminate = choice.isMixed(path);
+    }
+    if (!whole) return;
+    const chosen = choice.bytes(whole.bytes);
+    const free = whole.free_bytes;
+    const missing = free === null ? 0 : chosen - free;
+    const known = whole.unasked.length === 0 || whole.files > 0;
+    summary.classList.toggle("warning", missing > 0 || whole.unasked.length > 0);
+    setText(summary, [
+      known ? `${size(chosen)} of ${size(whole.bytes)} will be downloaded.` : "The size is unknown.",
+      free !== null && `${size(free)} are free there${missing > 0 ? `: ${size(missing)} too little` : ""}.`,
+      silentLine(whole.unasked),
+    ].filter(Boolean).join(" "));
+  }
+
+  function check(path: string, bytes: number, ...label: (Node | string)[]): HTMLElement {
+    const input = h("input", { type: "checkbox", "data-choose": visible(path, 4096) });
+    input.addEventListener("change", () => {
+      choice.set(path, input.checked, bytes);
+      update();
+    });
+    boxes.set(path, input);
+    return h("label", { class: "check" }, input, ...label);
+  }
+
+  function row({ relative, kind, bytes }: ListedEntry): HTMLElement {
+    const name = visible(relative.slice(relative.lastIndexOf("/") + 1), 120);
+    const below = h("ul", { hidden: true });
+    const opener = button("", "icon opener", () => {
+      below.hidden = !below.hidden;
+      opener.setAttribute("aria-expanded", String(!below.hidden));
+      if (!below.hidden && !below.querySelector("input")) void fill(below, relative);
+    }, { "aria-label": `Open ${name}`, "aria-expanded": "false", disabled: kind !== "directory" });
+    return h("li", {}, h("div", {}, opener, check(relative, bytes, h("span", { class: "peer" }, name), h("span", { class: "numbers" }, size(bytes)))), below);
+  }
+
+  async function fill(into: HTMLElement, dir: string, after = ""): Promise<void> {
+    const last = h("li", { class: "muted" }, "Loading…");
+    into.lastElementChild?.remove();
+    into.append(last);
+    try {
+      const { entries, next } = await list({ dir, after, limit: `${PAGE}` });
+      last.replaceWith(...entries.map(row), next ? h("li", {}, button("Show more", "small", () => fill(into, dir, next))) : "");
+    } catch (error) {
+      last.replaceChildren(failureOf(error));
+    }
+    update();
+  }
+
+  async function measure(): Promise<void> {
+    const to = directory.value.trim();
+    const answer = await list({ limit: "1", to: /^(~|\/|[a-z]:)/i.test(to) ? to : "~" }).catch(failureOf);
+    if (to !== directory.value.trim()) return measure();
+    if (answer instanceof HTMLElement) summary.replaceChildren(answer);
+    else whole = answer;
+    update();
+  }
+
+  box.append(check("", 0, "Keep everything on this device. What is not checked can still be browsed."), h("div", { class: "tree" }, top), summary);
+  directory.addEventListener("change", () => void measure());
+  void measure();
+  void fill(top, "");
+}
+
+/** Excludes a path, and removes its local files as far as other devices confirm them. */
+export async function freePath({ path, relative, here_bytes: bytes, files }: ListedEntry, changed: () => void): Promise<void> {
+  const name = visible(relative, 200);
+  const words = `It is no longer synced here. Its local files (${size(bytes)}) are removed, but only those that another device finds on its own disk. You can still open ${files === 1 ? "it" : "them"} while that device is online.`;
+  if (!(await confirmed(`Free the space of ${name}?`, words, "Free"))) return;
+  const result = h("div", { class: "result", role: "status" }, muted(`Other devices are checking ${count(files, "file")}…`));
+  sheet(`Free ${name}`, result);
+  try {
+    const { freed } = await post<Excluded>("folders/exclude", { path, free: true });
+    result.replaceChildren(...(freed ? freedLines(freed) : []).map((line) => h("p", { class: "peer" }, line)));
+  } catch (error) {
+    result.replaceChildren(failureOf(error));
+  }
+  changed();
+}

@@ -1,0 +1,31 @@
+// The addresses at which a browser reads the files of a folder, also those that only other devices have.
+
+import { post } from "../api";
+import { h } from "../dom";
+import type { FolderKey } from "../shapes";
+import { attempt } from "../toast";
+
+/** A file. Without `content`, it is the current version. */
+export interface Readable {
+  path?: string | null;
+  content?: string | null;
+}
+
+/** The request for a file, as `send` takes it. */
+export const contentRequest = ({ path, content }: Readable): string =>
+  `folders/content?${new URLSearchParams({ path: path ?? "", ...(content ? { content } : {}) })}`;
+
+/** A key for addresses. Pictures and downloads are requested without the page key. */
+export const keyOf = async (folder: string): Promise<string> => (await post<FolderKey>("folders/key", { folder })).key;
+
+export const addressOfContent = (file: Readable, key: string, inline = true): string =>
+  `/api/v1/${contentRequest(file)}&inline=${inline}&key=${encodeURIComponent(key)}`;
+
+export async function download(folder: string, file: Readable): Promise<void> {
+  const key = await attempt(keyOf(folder));
+  if (!key) return;
+  const anchor = h("a", { href: addressOfContent(file, key, false), download: "" });
+  document.body.append(anchor);
+  anchor.click();
+  anchor.remove();
+}
