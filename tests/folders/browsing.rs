@@ -112,7 +112,24 @@ fn what_an_absent_member_has_is_unknown_and_not_missing() {
     crate::common::wait_until("nas is offline", || lap.node().sees(&nas.id) != "alive");
     assert_refused(lap.try_folder(&["cat", "notes/a/b"]), "nas is offline");
     assert_refused(lap.try_folder(&["ls", "notes/a"]), "nas is offline");
-    assert!(lap.folder(&["ls", "notes/"]).contains("nas is offline, so its files are not listed"));
+    assert!(lap.folder(&["ls", "notes/"]).contains("nas is offline, so files may be missing"));
+
+    lap.folder(&["include", "notes"]);
+    assert_refused(lap.try_folder(&["ls", "notes/a"]), "nas is offline");
+}
+
+#[test]
+fn a_path_that_no_member_keeps_is_unknown_and_a_directory_says_what_is_where() {
+    let [nas, lap] = on_demand(["nas", "lap"], &[("a/b", b"text"), ("c/d/e", b"four")]);
+    nas.folder(&["exclude", "notes/a"]);
+    assert_refused(lap.try_folder(&["cat", "notes/a/b"]), "nas keeps only a part");
+    assert_refused(lap.try_folder(&["cat", "notes/c/typo"]), "no such file");
+
+    lap.folder(&["exclude", "notes/c"]);
+    lap.write("c/d/mine", "only here");
+    lap.write("c/top", "1");
+    let shown = lap.folder(&["ls", "notes/c"]);
+    assert!(shown.contains("9 B here, 4 B on nas") && shown.contains("2 files, 10 B"), "{shown}");
 }
 
 #[test]

@@ -61,14 +61,67 @@ fn a_file_that_is_saved_outside_the_selection_is_synced_or_reported() {
 }
 
 #[test]
+fn a_file_gives_way_to_a_directory_that_is_on_demand_and_fetches_none_of_it() {
+    let [nas, lap] = on_demand(["nas", "lap"], &[("a/1", b"1"), ("a/b/2", b"2")]);
+    lap.write("a", "a file");
+    nas.until("the file has arrived", |_| nas.files().into_values().any(|text| text == "a file"));
+    sync(&[&lap, &nas]);
+    assert_eq!((lap.files().len(), nas.files().len()), (1, 3), "{:?}", lap.files());
+}
+
+#[test]
+fn an_include_does_not_bring_back_what_was_deleted_meanwhile() {
+    let [nas, lap] = sharing(["nas", "lap"]);
+    // The members' entries then come before the end of the scan.
+    nas.fill("large", 3_000);
+    nas.fill("old", 3);
+    sync(&[&nas, &lap]);
+    lap.folder(&["exclude", "notes/old", "notes/large"]);
+    nas.sh("rm notes/old/0 notes/old/1");
+    sync(&[&nas, &lap]);
+    lap.write("old/1", "edited");
+    lap.folder(&["include", "notes"]);
+    let all = converge(&[&lap, &nas]);
+    assert_eq!((all.get("old/0"), &*all["old/1"]), (None, "edited"));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_selected_path_may_begin_with_the_folders_name_and_have_any_bytes_but_not_be_ignored() {
+    use std::os::unix::ffi::OsStrExt;
+
+    let [nas, lap] = on_demand(["nas", "lap"], &[("a", b"1"), (".kithignore", b"*.key\n")]);
+    nas.sh(r"printf 2 >notes/$(printf 'caf\351')");
+    sync(&[&nas, &lap]);
+    let mut command = lap.node().command(&["folder", "include", "notes/a"]);
+    let command = command.arg(std::ffi::OsStr::from_bytes(b"notes/caf\xe9")).current_dir("/");
+    assert!(command.output().expect("it runs").status.success());
+    sync(&[&nas, &lap]);
+    lap.sh(r"test -f notes/a -a -f notes/$(printf 'caf\351')");
+    assert_refused(lap.try_folder(&["include", "notes/id.key"]), ".kithignore");
+}
+
+#[test]
+fn a_directory_that_joins_again_says_what_it_still_excludes() {
+    let [nas, lap] = sharing(["nas", "lap"]);
+    lap.folder(&["exclude", "notes/private"]);
+    lap.folder(&["leave", "notes"]);
+    let done = lap.try_folder(&["join", nas.folder(&["ticket", "notes"]).trim(), "notes"]);
+    assert!(done.stderr.contains("excluded here as before: private"), "{done:?}");
+}
+
+#[test]
 fn deleting_or_renaming_on_a_device_on_demand_touches_only_what_it_has() {
     let [nas, lap] =
         on_demand(["nas", "lap"], &[("a/1", b"1"), ("a/2", b"2"), ("b/1", b"3"), ("b/2", b"4")]);
-    lap.folder(&["include", "notes/a/1", "notes/b/1"]);
+    let said = lap.folder(&["include", "notes/a/1", "notes/b/1", "notes/typo"]);
+    assert!(said.contains("1 B will be downloaded") && said.contains("no such file"), "{said}");
     sync(&[&nas, &lap]);
     lap.sh("rm -r notes/a; mv notes/b notes/c");
     sync(&[&lap, &nas]);
     assert_eq!(names(&nas.files()), ["a/2", "b/2", "c/1"]);
+    lap.folder(&["restore", "notes/a"]);
+    nas.until_has("a/1", "1");
 }
 
 #[test]

@@ -48,7 +48,7 @@ test("an offer shows its size, and only the checked directories are downloaded",
   await page.click("dialog [type=submit]");
   await until("june has arrived", () => existsSync(mine(five, "2024/june/hill.jpg")), SYNC_MS);
   await five.bob.ask("folder", "wait", "photos");
-  assert.deepEqual([readdirSync(mine(five)).sort(), readdirSync(mine(five, "2024"))], [[".kith", "2024"], ["june"]]);
+  assert.deepEqual([readdirSync(mine(five)).toSorted(), readdirSync(mine(five, "2024"))], [[".kith", "2024"], ["june"]]);
 }));
 
 for (const [screen, options] of Object.entries(SCREENS)) {
@@ -90,7 +90,8 @@ test("a remote video is sought without loading what lies before", world.page({},
     pen.drawImage(one, 0, 0);
     return pen.getImageData(5, 5, 1, 1).data[0];
   });
-  assert.ok(Math.abs(brightness - 4 * 50) < 4, `the frame has the brightness ${brightness}`);
+  // A decoder may stretch 200 to the full range.
+  assert.ok(brightness > 196 && brightness < 218, `the frame has the brightness ${brightness}`);
   assert.ok(Math.max(...starts) > readFileSync(theirs(five, "2024/may/film.webm")).length / 2, "a later range was requested");
   await visit.shot("remote-video");
 }));

@@ -214,7 +214,7 @@ async function files(query) {
   const entries = all.slice(start, end).map((listed) => {
     const name = listed.replace("/", "");
     const relative = [dir, name].filter(Boolean).join("/");
-    const local = { here: "all", here_bytes: 2400, sync: "synced", holders: [], content: null, media_type: null };
+    const local = { here: "all", here_bytes: 2400, held_bytes: 0, sync: "included", holders: [], content: null, media_type: null };
     return { relative, path: `${folder}/${relative}`, kind: name === listed ? "file" : "directory", bytes: 2400, files: 1, modified_ms: 1_800_000_000_000, conflict: false, ...local };
   });
   const bytes = 2400 * all.length;

@@ -1,7 +1,5 @@
 //! Handles requests from the API that list, read and free files, and the disk's work for them.
 
-use std::path::Path;
-
 use actix::{Context, Handler};
 use bytes::Bytes;
 
@@ -106,7 +104,7 @@ impl Handler<ListFolder> for Folders {
                 later
             }
             ListingScope::Named(named) => {
-                self.with_folder(Path::new(&named), ctx, |actor, known, path, caller, ctx| {
+                self.with_folder(&named, ctx, |actor, known, path, caller, ctx| {
                     let slash = if path.is_empty() || query.path.is_empty() { "" } else { "/" };
                     query.path = Text::first_of(&format!("{path}{slash}{}", &*query.path));
                     actor.list((known.key.id(), Some(known)), query, caller, ctx)

@@ -318,7 +318,7 @@ impl Handler<ControlFolder> for Folders {
         ControlFolder { folder, action }: ControlFolder,
         ctx: &mut Context<Self>,
     ) -> Self::Result {
-        self.with_folder(Path::new(&folder), ctx, |actor, folder, path, caller, ctx| {
+        self.with_folder(&folder, ctx, |actor, folder, path, caller, ctx| {
             actor.control(&folder, path, action, caller, ctx)
         })
     }

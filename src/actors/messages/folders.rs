@@ -133,7 +133,7 @@ pub enum LogScope {
 #[rtype(result = "Result<FolderDone, Refused>")]
 pub struct ControlFolder {
     /// The folder. For `Exclude` and `Include`, the absolute path in it.
-    pub folder: String,
+    pub folder: PathBuf,
     /// What to do.
     pub action: FolderAction,
 }

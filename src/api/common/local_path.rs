@@ -52,6 +52,12 @@ pub(in crate::api) fn absolute(text: &str) -> Result<PathBuf, Failure> {
     Ok(path)
 }
 
+/// Parses a path as [`absolute`] does. Any other text, such as a folder's name, is unchanged.
+pub(in crate::api) fn name_or_path(text: &str) -> Result<PathBuf, Failure> {
+    let text = expand_home(text)?;
+    Ok(absolute(&text).unwrap_or_else(|_| PathBuf::from(&*text)))
+}
+
 /// Converts a path to text. [`absolute`] converts the text back to the same path.
 pub(in crate::api) fn portable(path: &Path) -> String {
     paths::to_text(path).unwrap_or_else(|_| path.display().to_string())

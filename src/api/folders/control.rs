@@ -8,7 +8,7 @@ use crate::actors::messages::{ControlFolder, FolderAction, FolderDone};
 use crate::api::common::answers::{Answer, answer, ask_patiently};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::Failure;
-use crate::api::common::local_path::{absolute, expand_home};
+use crate::api::common::local_path::{absolute, name_or_path};
 use crate::api::operation::operations;
 
 operations! {
@@ -205,7 +205,7 @@ pub(super) async fn act(
     folder: &str,
     action: FolderAction,
 ) -> Result<FolderDone, Failure> {
-    let message = ControlFolder { folder: expand_home(folder)?.into(), action };
+    let message = ControlFolder { folder: name_or_path(folder)?, action };
     let done = ask_patiently(context, "folders", &context.services.control_folder, message).await?;
     done.map_err(|why| Failure::refused(&format!("cannot {verb} {folder}"), why))
 }

@@ -15,7 +15,7 @@ use crate::actors::messages::{self, ListFolder, ListingScope};
 use crate::api::common::answers::{Answer, answer, ask_patiently};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::{Code, Failure};
-use crate::api::common::local_path::{absolute, expand_home, portable};
+use crate::api::common::local_path::{absolute, name_or_path, portable};
 use crate::api::operation::operations;
 use crate::folders::browsing::listing::{ITEMS_MAX, ListQuery, Listed, Order, Position, Shape};
 use crate::folders::browsing::{Silence, Silent};
@@ -86,6 +86,8 @@ pub struct ListedEntry {
     pub here: Here,
     /// The size of what is on this device.
     pub here_bytes: u64,
+    /// The size of what the member with most of it has.
+    pub held_bytes: u64,
     /// Whether this device syncs it.
     pub sync: SyncRule,
     /// The members that have listed it.
@@ -106,7 +108,7 @@ pub struct ListedEntry {
 pub enum Here {
     /// All that is listed.
     All,
-    /// Some of its files.
+    /// Some files, but not the same as a member has.
     Some,
     /// Nothing, or another version.
     None,
@@ -116,8 +118,8 @@ pub enum Here {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SyncRule {
-    /// All of it is synced.
-    Synced,
+    /// All of it is synced, although it may not have arrived yet.
+    Included,
     /// A directory with included or excluded paths in it.
     Partly,
     /// Only what is on this disk is synced.
@@ -224,12 +226,11 @@ async fn folder_listing(
 ) -> Answer<FolderListing> {
     let page = query.page()?;
     let (scope, named) = match (&query.folder, &query.offer) {
-        (Some(folder), None) => {
-            let text = expand_home(folder)?;
-            let path = absolute(&text).unwrap_or_else(|_| PathBuf::from(&*text));
-            (ListingScope::Named(path), folder)
+        (Some(folder), None) => (ListingScope::Named(name_or_path(folder)?), folder.clone()),
+        (None, Some(offer)) => {
+            let (id, offer) = offers::named(&context, offer).await?;
+            (ListingScope::Offer(id), offer.name)
         }
-        (None, Some(offer)) => (ListingScope::Offer(offers::id_of(&context, offer).await?), offer),
         _ => return Err(Failure::usage("nothing to list", "send either folder or offer")),
     };
     let slash = if page.path.is_empty() { "" } else { "/" };
@@ -283,6 +284,8 @@ pub(super) fn out_of_reach(what: &str, silent: &Silent, view: &View) -> Failure 
     };
     let remedy = if silent.values().any(|why| *why == Silence::Older) {
         "upgrade kith on that member, or include the path here to sync it"
+    } else if silent.values().all(|why| *why == Silence::Partial) {
+        "check the path, or include it on a member that has it"
     } else if silent.values().all(|why| *why == Silence::Lacks) {
         "the file may have changed; try again"
     } else {
@@ -299,6 +302,7 @@ pub(super) fn unasked(silent: &Silent, view: &View) -> Vec<UnaskedMember> {
             Silence::NoAnswer => "does not answer",
             Silence::Refused => "has paused the folder or cannot read it",
             Silence::Unshared => "no longer shares the folder with this device",
+            Silence::Partial => "keeps only a part of the folder",
             Silence::Lacks => "has no sound copy of this version",
         };
         UnaskedMember { member: labelled(*id, view), why: why.to_owned() }
@@ -307,7 +311,7 @@ pub(super) fn unasked(silent: &Silent, view: &View) -> Vec<UnaskedMember> {
 }
 
 fn entry(listed: Listed, root: Option<&PathBuf>, filter: &Filter, view: &View) -> ListedEntry {
-    let Listed { item, here, holders } = listed;
+    let Listed { item, here, held, holders } = listed;
     let (path, selection) = (&*item.path, &filter.selection);
     let is_file = matches!(item.shape, Shape::File(_));
     ListedEntry {
@@ -322,18 +326,25 @@ fn entry(listed: Listed, root: Option<&PathBuf>, filter: &Filter, view: &View) -
         files: item.extent.files,
         modified_ms: item.extent.modified_ns.div_euclid(1_000_000),
         here: match here {
-            Some(here) if here.files >= item.extent.files => Here::All,
+            Some(here)
+                if held.files == 0 || (here.files, here.bytes) == (held.files, held.bytes) =>
+            {
+                Here::All
+            }
+            // The members' files arrive by themselves, and others may be here besides.
+            Some(here) if here.files > held.files && selection.keeps_whole(path) => Here::All,
             Some(here) if here.files > 0 => Here::Some,
             _ => Here::None,
         },
         here_bytes: here.map_or(0, |here| here.bytes),
+        held_bytes: held.bytes,
         sync: match () {
             () if filter.rules_out(path, item.shape == Shape::Directory) => SyncRule::Ignored,
-            () if selection.keeps_whole(path) => SyncRule::Synced,
+            () if selection.keeps_whole(path) => SyncRule::Included,
             () if selection.leads_to_included(path) => SyncRule::Partly,
             () if selection.excludes(path) => SyncRule::Excluded,
             () if !selection.defers(path) => SyncRule::Partly,
-            () if here.is_some() && item.shape != Shape::Directory => SyncRule::Synced,
+            () if here.is_some() && item.shape != Shape::Directory => SyncRule::Included,
             () => SyncRule::OnDemand,
         },
         holders: holders.into_iter().map(|id| labelled(id, view)).collect(),

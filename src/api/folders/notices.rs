@@ -266,7 +266,9 @@ fn advice(problem: &FolderProblem) -> Option<&'static str> {
         {
             "mount that file system; syncing resumes by itself"
         }
-        FolderProblem::DiskFull(..) => "free some space on its disk; syncing resumes by itself",
+        FolderProblem::DiskFull(..) => {
+            "free some space on its disk, for example with folder exclude --free; syncing resumes by itself"
+        }
         FolderProblem::Unreadable(..) => {
             "check the permissions and the disk, or ignore such paths in .kithignore"
         }

@@ -291,9 +291,12 @@ pub(super) async fn usable_at(path: PathBuf) -> Option<u64> {
     space.ok().filter(|space| space.size.is_some()).map(|space| space.usable())
 }
 
-/// The folder of the offer that a text names.
-pub(super) async fn id_of(context: &ApiContext, text: &str) -> Result<FolderId, Failure> {
-    Ok(find(with_ids(context).await?, text)?.0)
+/// The offer that a text names.
+pub(super) async fn named(
+    context: &ApiContext,
+    text: &str,
+) -> Result<(FolderId, FolderOffer), Failure> {
+    find(with_ids(context).await?, text)
 }
 
 fn parent(text: Option<&str>) -> Result<PathBuf, Failure> {

@@ -302,7 +302,7 @@ answers!(
 );
 answers!(
     ControlFolder,
-    |fake, m| format!("control {} {:?}", m.folder, m.action),
+    |fake, m| format!("control {} {:?}", m.folder.display(), m.action),
     fake.result(FolderDone {
         name: "notes".into(),
         path: "/srv/notes".into(),
@@ -332,7 +332,12 @@ answers!(FindPath, |fake, m| format!("find {}", m.0.display()), {
     let (folder, root) = (samples::folder_ticket().key.id(), "/srv/notes".into());
     fake.result(FoundPath { folder, root, path: "todo.txt".into(), is_excluded: false })
 });
-answers!(ReadPart, |fake, m| format!("read {:?}", m.wanted.part), fake.result(PartRead::default()));
+// The only member sends wrong bytes.
+answers!(ReadPart, |fake, m| format!("read {:?}", m.wanted.part), {
+    let silent = m.wanted.silent;
+    let bytes = silent.is_empty().then(|| "123456789".into());
+    fake.result(PartRead { bytes, from: Some(samples::id(2)), silent })
+});
 answers!(FreePath, |fake, m| format!("free {}", m.0.display()), fake.result(Default::default()));
 answers!(ResolveConflict, |fake, m| format!("resolve {:?}", m.resolution), fake.result(()));
 answers!(FoldersWanted, |fake, _m| "folders".into(), fake.folders.lock().unwrap().clone());

@@ -395,3 +395,11 @@ fn a_missing_folder_advises_mounting_first_and_calls_no_online_device_offline() 
     );
     assert_eq!(folder.presence_of(&folder.members[0]), MemberPresence::Online);
 }
+
+#[actix::test]
+async fn bytes_of_a_member_that_fail_their_hash_are_never_served() {
+    let (status, body) =
+        get(&Fake::default(), "/api/v1/folders/content?path=/srv/notes/todo.txt").await;
+    assert_eq!(status, 409);
+    assert!(body["error"]["why"].to_string().contains("bob has no sound copy"), "{body}");
+}

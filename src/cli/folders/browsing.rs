@@ -5,16 +5,18 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::naming::{absolute, list, name_or_path};
-use crate::api::folders::FolderListing;
+use super::naming::{absolute, inside, name_or_path};
+use crate::api::folders::{Folder, FolderListing};
 use crate::api::op;
 use crate::cli::args::{ListArgs, ListOrder};
 use crate::cli::client::{Client, Download};
 use crate::cli::error::{CliError, Exit};
+use crate::cli::letters::print_note;
 use crate::cli::queries::{self, pretty};
 use crate::cli::table;
 use crate::cli::terminal_style::{TerminalStyle, print};
 use crate::cli::time_zone::local_zone;
+use crate::os::shell::expand_home;
 use crate::text::program::KITH;
 use crate::text::{in_shell, size};
 
@@ -42,7 +44,11 @@ pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), 
     let Some(path) = path.as_ref().filter(|path| !is_status(path)) else {
         return queries::folders(client, path.as_deref(), *show, style);
     };
-    let folder = offer.is_none().then(|| named(client, path)).transpose()?;
+    let named = || match path.contains('/') {
+        true => absolute(&inside(client, &expand_home(path.into()))?),
+        false => name_or_path(client, path),
+    };
+    let folder = offer.is_none().then(named).transpose()?;
     let page = |after: Option<&String>| {
         let request = op::folder_listing()
             .with_some("folder", folder.as_ref())
@@ -53,7 +59,20 @@ pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), 
             .with_some("after", after);
         client.call(&request.with("limit", PAGE))
     };
-    let mut listing: FolderListing = page(None)?;
+    let is_root = |known: &Folder| {
+        folder.as_ref().is_some_and(|path| Path::new(path) == Path::new(&known.path))
+    };
+    let mut listing: FolderListing = match page(None) {
+        // The status explains a folder that cannot be listed, or is unknown.
+        Err(error)
+            if find.is_none()
+                && (known.folders.iter().any(is_root)
+                    || error.in_short().contains("there is no folder")) =>
+        {
+            return queries::folders(client, Some(path), *show, style);
+        }
+        first => first?,
+    };
     while listing.next.is_some() && listing.entries.len() < ENTRIES_MAX {
         let FolderListing { entries, next, unasked, .. } = page(listing.next.as_ref())?;
         listing.entries.extend(entries);
@@ -71,25 +90,16 @@ pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), 
         }
         return print(&pretty(&json));
     }
+    if listing.entries.is_empty()
+        && find.as_ref().is_some_and(|text| text.contains(['*', '?', '/']))
+    {
+        print_note("--find takes a part of a name, not a pattern or a path");
+    }
     print(&table::listing(&listing, &local_zone(), style))
 }
 
-/// The API's text for a path. `NAME/DIR` stands for a path in that folder, unless NAME is a directory here.
-fn named(client: &Client, text: &str) -> Result<String, CliError> {
-    let (name, rest) = text.split_once('/').unwrap_or((text, ""));
-    let folders = list(client)?;
-    let mut named = folders.iter().filter(|folder| folder.name == name);
-    match (named.next(), named.next()) {
-        (Some(folder), None) if !Path::new(name).exists() => Ok(format!("{}/{rest}", folder.path)),
-        _ => name_or_path(client, text),
-    }
-}
-
 pub fn cat(client: &Client, path: &Path, version: Option<u32>) -> Result<(), CliError> {
-    let path = match path.to_str() {
-        Some(text) if path.is_relative() && text.contains('/') => named(client, text)?,
-        _ => absolute(path)?,
-    };
+    let path = absolute(&inside(client, path)?)?;
     let content = version.map(|number| content_of(client, &path, number)).transpose()?;
     let request = op::folder_content().with("path", &path).with_some("content", content.flatten());
     let Download { mut body, bytes, mark } = client.download(&request, None)?;

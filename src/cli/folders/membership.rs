@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::naming::{SANDBOXED, absolute, is_missing, whole};
+use super::naming::{SANDBOXED, absolute, is_missing, list, lookup, whole};
 use super::replicas;
 use crate::api::folders::{AddedFolder, AskFolder, AskLeaveFolder};
 use crate::api::op;
@@ -13,6 +13,7 @@ use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
 use crate::cli::table::sentence;
 use crate::cli::terminal_style::{TerminalStyle, print};
+use crate::text::first_few;
 use crate::text::folder_argument;
 use crate::text::program::KITH;
 
@@ -68,7 +69,7 @@ fn request(dir: &Path, mode: FolderMode) -> Result<AskFolder, CliError> {
 fn register(client: &Client, dir: &Path, ask: &AskFolder) -> Result<AddedFolder, CliError> {
     let added = client.call(&op::add_folder(ask))?;
     if !is_missing(&dir.join(MARKER)) {
-        warn_of_disk(Path::new(&ask.path));
+        warn_of_directory(client, &ask.path)?;
         return Ok(added);
     }
     let left = client.reply(&op::leave_folder(&AskLeaveFolder { folder: ask.path.clone() }));
@@ -81,11 +82,18 @@ fn register(client: &Client, dir: &Path, ask: &AskFolder) -> Result<AddedFolder,
     Err(CliError::new(Exit::Failed, format!("cannot use {}", ask.path), SANDBOXED.into(), remedy))
 }
 
-/// Says what will not work on the disk of a new folder.
-pub(super) fn warn_of_disk(dir: &Path) {
+/// Says what will not work on the disk of a new folder, and what the directory still excludes.
+pub(super) fn warn_of_directory(client: &Client, path: &str) -> Result<(), CliError> {
+    let dir = Path::new(path);
     for warning in folder_warnings(dir, &dir.join(MARKER)) {
         print_note(&format!("warning: {warning}"));
     }
+    let folders = list(client)?;
+    if let Some(folder) = lookup(&folders, path).ok().filter(|one| !one.excluded.is_empty()) {
+        let paths = first_few(&folder.excluded);
+        print_note(&format!("excluded here as before: {paths}; {KITH} folder include syncs them"));
+    }
+    Ok(())
 }
 
 pub fn ticket(client: &Client, folder: &str, read_only: bool) -> Result<(), CliError> {

@@ -78,6 +78,23 @@ pub fn path_or_name(client: &Client, path: &Path) -> Result<String, CliError> {
     }
 }
 
+/// The path that the user means. `NAME/PATH` is in the folder with that name, unless NAME is here
+/// or the working directory is in a folder.
+pub fn inside(client: &Client, path: &Path) -> Result<PathBuf, CliError> {
+    let mut parts = path.components();
+    let has_slash = path.to_string_lossy().contains(is_separator);
+    let Some(Component::Normal(name)) = parts.next().filter(|_| has_slash) else {
+        return Ok(path.to_owned());
+    };
+    let folders = list(client)?;
+    let is_here = !is_missing(Path::new(name))
+        || spellings(Path::new(".")).iter().any(|at| find(&folders, &at.to_string_lossy()).is_ok());
+    Ok(match find(&folders, &name.to_string_lossy()) {
+        Ok(folder) if !is_here => Path::new(&folder.path).join(parts),
+        _ => path.to_owned(),
+    })
+}
+
 /// The folder, and whether the text names its root.
 fn locate<'a>(folders: &'a [Folder], text: &str) -> Result<(&'a Folder, bool), CliError> {
     let path = &expand_home(text.into());

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::membership::{MARKER, warn_of_disk};
+use super::membership::{MARKER, warn_of_directory};
 use super::naming::{SANDBOXED, absolute, around, is_missing, whole};
 use super::recover::CODE_TITLE;
 use super::{call_and_print, replicas};
@@ -232,7 +232,7 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
     }
     // Several folders are accepted into one directory.
     if let Some(path) = paths.next() {
-        warn_of_disk(Path::new(path));
+        warn_of_directory(client, path)?;
     }
     let failed = done.folders.iter().filter(|folder| folder.error.is_some()).count() as u64;
     if failed > 0 {

@@ -17,7 +17,7 @@ const LISTING: [Column; 5] = [
     Column::new("SIZE"),
     Column::new("MODIFIED").spare(0),
     Column::new("WHERE").cut(8),
-    Column::new("SYNC").spare(1),
+    Column::new("RULE").spare(1),
 ];
 
 /// `kith folder ls`
@@ -28,7 +28,7 @@ pub fn listing(all: &FolderListing, zone: &TimeZone, style: TerminalStyle) -> St
         let slash = if entry.kind == FolderEntryKind::Directory { "/" } else { "" };
         let modified = (entry.modified_ms != 0).then(|| local_time(entry.modified_ms, zone));
         let sync = match entry.sync {
-            SyncRule::Synced => "synced",
+            SyncRule::Included => "included",
             SyncRule::Partly => "partly",
             SyncRule::OnDemand => "on demand",
             SyncRule::Excluded => "excluded",
@@ -49,14 +49,16 @@ pub fn listing(all: &FolderListing, zone: &TimeZone, style: TerminalStyle) -> St
     if all.next.is_some() {
         text += "there are more entries; choose a smaller directory, or use --find\n";
     }
-    text + &unasked(&all.unasked, "its files are not listed")
+    text + &unasked(&all.unasked, "files may be missing")
 }
 
 fn place(entry: &ListedEntry) -> String {
     let holders = first_few(&Vec::from_iter(entry.holders.iter().map(|one| one.label.clone())));
     match entry.here {
         Here::All => "here".into(),
-        Here::Some => format!("{} here, all on {holders}", size(entry.here_bytes)),
+        Here::Some => {
+            format!("{} here, {} on {holders}", size(entry.here_bytes), size(entry.held_bytes))
+        }
         Here::None => holders,
     }
 }

@@ -275,7 +275,7 @@ impl Filter {
 
     /// Whether a member's state of a path is not taken: it is left out, or not asked for yet.
     pub fn declines(&self, path: &str, directory: bool, index: &Index) -> bool {
-        let is_known = |path: &str| index.get(path).is_some() || index.has_below(path);
+        let is_known = |path: &str| index.get(path).is_some();
         // What is saved here later must find its rules.
         let applies =
             |name| name == RULES_FILE || name == GIT_RULES_FILE && self.ignoring.gitignore;
@@ -284,6 +284,8 @@ impl Filter {
                 && !applies(split(path).1)
                 && !is_known(path)
                 && !original_of(path).is_some_and(|original| is_known(&original))
+                // A local file must give way to a member's directory.
+                && index.file_above(path).is_none()
     }
 
     /// Whether a path is left out whatever the user selects.

@@ -183,6 +183,8 @@ impl Member {
         if !self.modern {
             self.compare_at = now;
         }
+        // It sends those again that it has not excluded since.
+        self.contested.clear();
         self.rechecks = self.rechecks.wrapping_add(1);
         self.probe += 1;
         self.recheck_probe = self.probe;

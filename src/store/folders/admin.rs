@@ -86,7 +86,7 @@ pub enum AddError {
     )]
     OtherDisk,
     /// The root itself cannot be excluded.
-    #[error("this is the whole folder; pause or leave it instead")]
+    #[error("this is the whole folder; name paths in it, or pause or leave it instead")]
     WholeFolder,
     /// The path is not excluded.
     #[error("it is not excluded or withheld; ignore rules are changed in .kithignore")]
@@ -409,7 +409,11 @@ impl FolderStore {
             return Err(AddError::WithheldAbove(above.to_owned()));
         }
         let mut selection = self.options(id).selection;
-        if selection.keeps_whole(path) && !withheld.iter().any(|other| is_within(other, path)) {
+        let conditions = locked(&site.guard).conditions();
+        let filter = &conditions.filter;
+        let is_ignored = filter.rules_out(path, false) && filter.rules_out(path, true);
+        let has_rule = withheld.iter().chain(&selection.excluded).any(|at| is_within(at, path));
+        if !has_rule && (is_ignored || selection.keeps_whole(path)) {
             return Err(AddError::NotExcluded);
         }
         selection.include(path);

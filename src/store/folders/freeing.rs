@@ -89,7 +89,7 @@ pub(super) fn stock(root: &Root, top: &str, after: &str) -> io::Result<Stock> {
             // Members must learn nothing about files that are still synced, or ignored by now.
             Ok(_) if !root.conditions.filter.selection.excludes(&path) => {}
             Ok(_) if root.conditions.filter.rules_out(&path, false) => {
-                stock.kept.add(&path, kind.bytes(), WhyKept::Failed("it is ignored".into()))
+                stock.kept.add(&path, kind.bytes(), WhyKept::Ignored)
             }
             Ok(Some(Some(stamp))) => {
                 stock.candidates.push(Candidate { path: path.into(), kind, stamp })
@@ -169,7 +169,12 @@ pub(super) fn sweep(site: &Site, top: &str) -> io::Result<Kept> {
             && !filter.is_litter(path)
             && parked.is_none_or(|entry| !entry.kind.has_content())
         {
-            kept.add(path, meta.bytes, WhyKept::Unsynced);
+            let is_ignored = filter.rules_out(path, false);
+            kept.add(
+                path,
+                meta.bytes,
+                if is_ignored { WhyKept::Ignored } else { WhyKept::Unsynced },
+            );
         }
         Ok(())
     })?;

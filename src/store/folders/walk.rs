@@ -9,7 +9,7 @@ use crate::store::pieces::place::split;
 
 type Visit<'a> = dyn FnMut(&str, &Meta) -> io::Result<()> + 'a;
 
-/// A walk. It passes over kith's own files, and names that cannot be synced.
+/// A walk. It passes over kith's own files, names that cannot be synced, and mounts below its start.
 pub(super) struct Walk<'a> {
     root: &'a Root<'a>,
     depth: usize,
@@ -52,8 +52,10 @@ impl<'a> Walk<'a> {
 
     fn enter(&self, above: &Place, path: &str, depth: usize, visit: &mut Visit) -> io::Result<()> {
         let Some(meta) = unless_gone(above.dir.stat(&real(split(path).1)))? else { return Ok(()) };
+        // Another disk may have been excluded because it sleeps or hangs.
         if meta.is_dir()
             && depth > 0
+            && (depth == self.depth && !self.is_tolerant || !meta.mounted)
             && let Some(place) = unless_gone(self.root.enter(above, path))?
         {
             self.list(&place, depth, visit)?;

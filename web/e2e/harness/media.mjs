@@ -2,11 +2,11 @@
 
 /** A JPEG of a landscape in one hue. */
 export async function photo(page, hue) {
-  const address = await page.evaluate((hue) => {
+  const address = await page.evaluate((degrees) => {
     const canvas = Object.assign(document.createElement("canvas"), { width: 1200, height: 800 });
     const pen = canvas.getContext("2d");
     [[80, 0, 900], [60, 300, 420], [40, 900, 360]].forEach(([light, x, radius], layer) => {
-      pen.fillStyle = `hsl(${hue} 60% ${light}%)`;
+      pen.fillStyle = `hsl(${degrees} 60% ${light}%)`;
       pen.beginPath();
       pen.arc(x, layer ? 850 : 0, layer ? radius : 2000, 0, 7);
       pen.fill();
@@ -26,7 +26,7 @@ function element(id, ...parts) {
 
 /** A WebM with one frame a second, whose brightness is four times that second. Padding makes each 512 KiB long. */
 export async function video(page, seconds) {
-  const frames = await page.evaluate(async (seconds) => {
+  const frames = await page.evaluate(async (length) => {
     const encoded = [];
     const output = (chunk) => {
       const bytes = new Uint8Array(chunk.byteLength);
@@ -36,7 +36,7 @@ export async function video(page, seconds) {
     const encoder = new VideoEncoder({ output, error: console.error });
     encoder.configure({ codec: "vp8", width: 640, height: 360, framerate: 1 });
     const pen = new OffscreenCanvas(640, 360).getContext("2d");
-    for (let second = 0; second < seconds; second += 1) {
+    for (let second = 0; second < length; second += 1) {
       pen.fillStyle = `rgb(${4 * second} ${4 * second} ${4 * second})`;
       pen.fillRect(0, 0, 640, 360);
       Object.assign(pen, { fillStyle: "#36c", font: "120px sans-serif" }).fillText(`${second} s`, 200, 220);

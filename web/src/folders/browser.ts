@@ -178,11 +178,11 @@ export class FileBrowser {
     openPreview(this.#place.folder, shown, files.findIndex((file) => file.relative === relative));
   }
 
-  #facts(entry: Entry): string {
+  #facts(entry: Entry, isBrief = false): string {
     const { kind, bytes, files, modified_ms: modified } = entry;
     const extent = kind === "symlink" ? "symlink" : size(bytes);
     if (this.#place.deleted) return `${extent} · deleted ${time(modified)}`;
-    const facts = kind === "directory" ? [files > 0 && extent, files > 0 && count(files, "file")] : [extent, time(modified)];
+    const facts = kind === "directory" ? [files > 0 && extent, files > 0 && count(files, "file")] : [extent, !isBrief && time(modified)];
     return [...facts, placeWords(entry)].filter(Boolean).join(" · ");
   }
 
@@ -203,9 +203,9 @@ export class FileBrowser {
     return h("li", { "data-entry": visible(relative, 4096), "data-kind": kind, "data-here": deleted ? "" : here },
       !grid && icon(isDirectory ? "folders" : "files"),
       h("span", { class: "what" }, name, conflict && h("span", { class: "pill", "data-kind": "conflict" }, "conflict")),
-      h("span", { class: "numbers" }, this.#facts(entry)),
+      h("span", { class: "numbers" }, this.#facts(entry, grid !== "")),
       !grid && h("span", { class: "buttons" },
-        mayChoose && sync !== "synced" && button("Keep here", "small keep", () => attempt(post("folders/include", { path }), () => `${label} is synced from now on`).then(reload)),
+        mayChoose && sync !== "included" && button("Keep here", "small keep", () => attempt(post("folders/include", { path }), () => `${label} is synced from now on`).then(reload)),
         mayChoose && entry.here_bytes > 0 && !!this.#folder?.members?.length && button("Free…", "small free", () => freePath(entry, reload)),
         !isDirectory && button(deleted ? "Restore…" : "Versions", "small versions", () => this.#folder && openVersions(this.#folder, path, reload)),
         mayDownload && button("Download", "small save", () => (here === "none" ? download(folder, entry) : save(path, label, isDirectory)))));

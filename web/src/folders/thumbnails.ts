@@ -46,8 +46,8 @@ export class Thumbnails {
         image.remove();
         end();
       };
-      image.onload = end;
-      image.onerror = fail;
+      image.addEventListener("load", end);
+      image.addEventListener("error", fail);
       (this.#key ??= keyOf(this.folder)).then((key) => (image.src ||= addressOfContent(this.#files.get(image) ?? {}, key)), fail);
     }
   }

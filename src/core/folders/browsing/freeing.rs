@@ -38,11 +38,14 @@ pub enum WhyKept {
     /// It is not as it was last synced.
     #[error("it has changed here since it was last synced")]
     Changed,
-    /// It is new or ignored.
+    /// It is new.
     #[error("it was never synced")]
     Unsynced,
+    /// The ignore rules leave it out.
+    #[error("it is ignored, so it is not synced")]
+    Ignored,
     /// No member holds it.
-    #[error("no other member has confirmed a copy")]
+    #[error("no other member has confirmed a copy; it may be changed or deleted there")]
     Unconfirmed,
     /// It cannot be read or removed, for this reason.
     #[error("{0}")]

@@ -168,6 +168,8 @@ pub struct Page {
     pub exists: bool,
     /// Whether the device has all files that it knows of.
     pub is_whole: bool,
+    /// Whether the device has selected all at and below the path of the query.
+    pub is_selected: bool,
 }
 
 /// Makes a page from all paths of a device, in any order.
@@ -260,6 +262,8 @@ pub struct Listed {
     pub item: Item,
     /// What this disk has of it; none if nothing, or another version.
     pub here: Option<Extent>,
+    /// The most that a member has of it.
+    pub held: Extent,
     /// The members that have listed it.
     pub holders: Vec<NodeId>,
 }
@@ -271,7 +275,7 @@ pub struct Listing {
     pub items: Vec<Listed>,
     /// The position after which more follow.
     pub next: Option<Position>,
-    /// The largest total of any device.
+    /// The largest total of any device, or that of the items if it is larger.
     pub total: Extent,
     /// The total of this device.
     pub here: Extent,
@@ -308,7 +312,12 @@ pub fn merge(
         end = end.into_iter().chain(last).min();
         for item in valid.into_iter().filter(|item| id.is_none() || !is_hidden(item)) {
             let here = id.is_none().then_some(item.extent);
-            let new = || Listed { item: item.clone(), here, holders: Vec::new() };
+            let new = || Listed {
+                item: item.clone(),
+                here,
+                held: Extent::default(),
+                holders: Vec::new(),
+            };
             let known = items.entry(item.path.to_string()).or_insert_with(new);
             let is_indexed = known.here.is_some() && known.item.content().is_some();
             if known.item.is_like(&item) && item.shape == Shape::Directory {
@@ -320,7 +329,10 @@ pub fn merge(
             } else {
                 *known = new();
             }
-            known.holders.extend(id);
+            if let Some(id) = id {
+                known.held.widen(item.extent);
+                known.holders.push(id);
+            }
         }
     }
     let mut items = Vec::from_iter(items.into_values().map(|one| (query.key(&one.item), one)));
@@ -330,6 +342,12 @@ pub fn merge(
     }
     items.retain(|(key, _)| end.as_ref().is_none_or(|end| key <= end));
     listing.items = items.into_iter().map(|(_, listed)| listed).collect();
+    if query.search.is_empty() {
+        // Devices may have different files.
+        let mut sum = Extent::default();
+        listing.items.iter().for_each(|one| sum.add(one.item.extent));
+        listing.total.widen(sum);
+    }
     listing.next = end.map(|(rank, _, path)| Position { rank, path: Text::first_of(&path) });
     listing
 }

@@ -88,6 +88,8 @@ pub enum Silence {
     Refused,
     /// The member list keeps it and this device apart.
     Unshared,
+    /// It has answered, but neither it nor another member has selected all of the path.
+    Partial,
     /// It does not have the requested version of a file.
     Lacks,
 }

@@ -129,6 +129,11 @@ impl Poll {
             Reply::Page(page) => Some((id, page)),
             _ => None,
         });
-        Some(Outcome::Pages(pages.collect(), std::mem::take(&mut self.silent)))
+        let pages = Vec::from_iter(pages);
+        // What is excluded is not listed, although it may be on a disk or in a replica.
+        if !pages.iter().any(|(_, page)| page.is_selected) {
+            self.silent.extend(pages.iter().map(|(id, _)| (*id, Silence::Partial)));
+        }
+        Some(Outcome::Pages(pages, std::mem::take(&mut self.silent)))
     }
 }

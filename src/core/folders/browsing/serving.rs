@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::{DiskResult, DiskTask, NamedKind, Question, Reply};
 use crate::folders::event::Effect;
 use crate::folders::frame::FolderFrame;
+use crate::folders::index::FolderPath;
 use crate::folders::key::FolderId;
 use crate::folders::sharing::Surroundings;
 use crate::mesh::NodeId;
@@ -21,6 +22,8 @@ struct Asked {
     peer: NodeId,
     folder: FolderId,
     number: u64,
+    /// The path that the disk lists.
+    path: FolderPath,
     /// The files that the disk checks, and where each is among `count` in the question.
     files: Vec<(usize, NamedKind)>,
     count: usize,
@@ -59,10 +62,14 @@ impl Serving {
             out.push(reply(peer, number, Reply::Working));
             return Vec::new();
         }
-        let mut asked = Asked { peer, folder: id, number, files: Vec::new(), count: 0 };
+        let path = FolderPath::default();
+        let mut asked = Asked { peer, folder: id, number, path, files: Vec::new(), count: 0 };
         let mut held = Vec::new();
         let task = match question {
-            Question::List(query) => DiskTask::List(query),
+            Question::List(query) => {
+                asked.path = (*query.path).into();
+                DiskTask::List(query)
+            }
             Question::Copies(files) => {
                 asked.count = files.len();
                 asked.files.extend(files.into_vec().into_iter().enumerate());
@@ -89,7 +96,8 @@ impl Serving {
         around: &Surroundings,
         out: &mut Vec<Effect>,
     ) {
-        let Some(Asked { peer, folder: id, number, files, count }) = self.0.remove(&task) else {
+        let Some(Asked { peer, folder: id, number, path, files, count }) = self.0.remove(&task)
+        else {
             return;
         };
         let folder = around.folders.get(&id);
@@ -97,6 +105,7 @@ impl Serving {
         let answer = match folder.zip(result) {
             Some((folder, DiskResult::List(mut page))) => {
                 page.is_whole = folder.is_whole();
+                page.is_selected = folder.selects(&path);
                 Reply::Page(page)
             }
             Some((folder, DiskResult::Check(found))) => {

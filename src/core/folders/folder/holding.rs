@@ -14,10 +14,24 @@ impl Folder {
 
     /// Whether this device has all files that it knows of.
     pub fn is_whole(&self) -> bool {
-        let is_uninformed = self.joining && !self.writers.is_empty();
+        let is_alone = self.vouchers().is_empty() && (!self.joining || self.writers.is_empty());
         self.phase == Phase::Running
-            && !(self.is_partial() || is_uninformed || self.overrun)
+            && (self.is_informed || is_alone)
+            && !(self.is_partial() || self.overrun)
+            && self.index.strays().is_empty()
             && self.wanted_here() == 0
+    }
+
+    /// Notes when a member that may write has sent all that this device lacks.
+    pub(super) fn note_informed(&mut self, turn: &Turn) {
+        self.is_informed = self.is_informed
+            || (self.members.iter())
+                .any(|(id, member)| member.has_sent_all(turn.now) && self.view().may_write(id));
+    }
+
+    /// Whether the user's selection covers all at and below a path.
+    pub fn selects(&self, path: &str) -> bool {
+        self.conditions.as_ref().is_some_and(|known| known.filter.selection.keeps_whole(path))
     }
 
     /// Whether this device syncs a file, and knows of nothing that would replace it.

@@ -22,6 +22,9 @@ use crate::pieces::names::check_path;
 /// After this many attempts, which take about five minutes, a change that is still blocked must be offered again.
 const ATTEMPTS_MAX: u8 = 40;
 
+/// How many entries of a directory are sent to a member whose file it blocks. The member may ignore some.
+const OBSTACLES_TOLD: usize = 8;
+
 const EDIT_PENDING: &str = "its local change is about to be published";
 
 impl Folder {
@@ -288,6 +291,10 @@ impl Folder {
         let kind = want.entry.kind.clone();
         let remote = want.origin == Origin::Remote;
         let reverts = want.origin == Origin::Revert;
+        // On demand, a path may have been wanted only because a local file was in its way.
+        if remote && self.view().is_ignored(path, kind == Kind::Directory) {
+            return self.drop_want(path, turn);
+        }
         let export = self.restores.export_of(path, &self.wants).is_some();
         if !export {
             if self
@@ -324,6 +331,7 @@ impl Folder {
                 return;
             }
             if kind.has_content() && self.index.has_below(path) {
+                self.tell_of_directory(path);
                 return self.fail(path, "a non-empty directory is in its place", true, turn);
             }
         }
@@ -337,6 +345,20 @@ impl Folder {
                 turn.out.push(Effect::Prepare { folder: self.id, path: path.clone(), content });
             }
             _ => self.apply_from(path, moved_from, turn),
+        }
+    }
+
+    /// Sends the holders of a wanted file some entries of the directory that is in its place. A member
+    /// that has the directory on demand has declined them, and now needs one to move its file aside.
+    fn tell_of_directory(&mut self, path: &str) {
+        let prefix = format!("{path}/");
+        let rows = self.index.starting_with(&prefix);
+        let rows = rows.filter(|(_, row)| row.is_shared() && row.entry.kind.is_live());
+        for (below, row) in rows.take(OBSTACLES_TOLD) {
+            let holders = self.wants.get(path).into_iter().flat_map(|want| &want.holders);
+            for id in holders.filter_map(|holder| holder.member()) {
+                self.members.entry(id).and_modify(|one| one.tell(below.clone(), &row.entry.kind));
+            }
         }
     }
 
@@ -426,9 +448,11 @@ impl Folder {
             _ => Row::new(want.entry.clone(), None),
         };
         let known = old.and_then(|old| old.stamp);
+        // Until a scan has ended, a path that was left out may have a file but no row.
+        let is_absent = !row.kind().is_live() && !self.schedule.is_surveying();
         if export.is_none()
             && want.origin != Origin::Date
-            && old.map_or(!row.kind().is_live(), |old| old.seen().is_as(&want.entry))
+            && old.map_or(is_absent, |old| old.seen().is_as(&want.entry))
         {
             self.end_attempt(path, turn);
             let row = Row { stamp: known, ..row };

@@ -7,6 +7,7 @@
 //! Database rows are pinned beside their stores, and receipts in `mail/courier/tests/golden.rs`. Onion packets are
 //! pinned in `mail/tests/onion.rs`.
 
+mod browsing;
 mod files;
 mod folders;
 mod frames;

@@ -93,7 +93,13 @@ impl Job {
                 if turn.now < *until && (is_behind || starting) {
                     return None;
                 }
-                if !self.path.is_empty() && is_barred(&self.options, &self.path, false, folder) {
+                // A directory that is not synced as a whole may have files that are.
+                let has_rows =
+                    folder.index.starting_with(&format!("{}/", self.path)).next().is_some();
+                if !self.path.is_empty()
+                    && !has_rows
+                    && is_barred(&self.options, &self.path, false, folder)
+                {
                     return Some(Err(Refusal::Ignored));
                 }
                 // This node's own history comes first, because the members' versions are matched with it.

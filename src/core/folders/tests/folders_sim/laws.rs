@@ -33,12 +33,15 @@ impl World {
         filter.is_some_and(|(_, filter)| filter.ignores(path, *kind == Kind::Directory))
     }
 
-    /// Whether it ignores a path, or has not been asked to sync it.
+    /// Whether it has a path on demand.
+    fn defers(&self, i: usize, path: &str) -> bool {
+        self.machines[i].filter.as_ref().is_some_and(|(_, filter)| filter.selection.defers(path))
+    }
+
+    /// Whether it ignores a path, or has it on demand and was never asked to sync it.
     fn declines(&self, i: usize, path: &str, kind: &Kind) -> bool {
-        let known = self.machines[i].filter.as_ref().zip(self.index(i));
-        known.is_some_and(|((_, filter), index)| {
-            filter.declines(path, *kind == Kind::Directory, index)
-        })
+        self.ignores(i, path, kind)
+            || self.defers(i, path) && self.index(i).is_some_and(|index| index.get(path).is_none())
     }
 
     /// Ignored content never leaves its machine, ignored paths are never written, and a receive-only copy gives away
@@ -134,8 +137,9 @@ impl World {
                         || theirs.entry.version.partial_cmp(&row.entry.version).is_none()
                             && self.ledger.indexed.contains(&(other, path.clone(), kind.clone()))
                 });
+                // A member that saves a path which it has on demand cannot tell that it lacks it.
                 assert!(
-                    has || self.declines(other, &path, kind),
+                    has || self.ignores(other, &path, kind) || self.defers(other, &path),
                     "member {i} reports no backlog for member {other}, which lacks {path}: {row:?}"
                 );
             }

@@ -171,6 +171,10 @@ impl World {
     pub fn exclude(&mut self, i: usize, path: &str) {
         let store = &mut self.machines[i].store;
         store.sync();
+        // The new number must not hide that the state was rolled back.
+        if !store.tree.missing && store.observe_anchors() {
+            store.update_conditions(store.conditions.filter.clone(), true);
+        }
         store.db.selection.exclude(path);
         store.count_exclusion();
         self.notice_root(i);

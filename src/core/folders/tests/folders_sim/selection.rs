@@ -1,15 +1,18 @@
 //! People include, exclude and free paths, and list what they do not keep.
 
 use kith_folders::folders::browsing::listing::ListQuery;
-use kith_folders::folders::browsing::{DiskResult, DiskTask, Errand, Outcome};
+use kith_folders::folders::browsing::{
+    DiskResult, DiskTask, Errand, Outcome, Question, Reply, Silence,
+};
 use kith_folders::folders::entry::Kind;
 use kith_folders::folders::event::{Command, Event};
+use kith_folders::folders::frame::FolderFrame;
 use kith_folders::folders::index::is_within;
 
 use crate::accidents::{Accident, Step};
 use crate::ledger::content;
 use crate::storm::{CALM, REPAIRS, STORM, Storm};
-use crate::world::{KEY, Next, SECOND, Setup, Task, World};
+use crate::world::{KEY, Next, SECOND, Setup, Task, World, id_of};
 use crate::{for_each_seed, for_seeds, some_members};
 
 const SELECTABLE: [&str; 7] = ["d", "d", "d/e", "d/e/a", "e", "e/a", "b.txt"];
@@ -168,6 +171,52 @@ fn those_storms_free_files() {
 fn the_laws_hold_while_people_edit_and_select() {
     let storm = Storm { changes: 50, selections: 10, faults: 6, ..Storm::default() };
     for_each_seed(move |seed| storm.run(seed, some_members(seed)));
+}
+
+#[test]
+fn they_hold_with_an_encrypted_replica() {
+    let storm = Storm { changes: 24, selections: 6, ..Storm::default() };
+    for_seeds(20, move |seed| storm.run(seed, Setup { replicas: 1, ..some_members(seed) }));
+}
+
+#[test]
+fn a_member_that_is_away_or_too_old_is_named_at_once_and_confirms_nothing() {
+    for_each_seed(|seed| {
+        let mut world = World::new(seed, Setup { members: 3, ..Setup::default() });
+        world.machines[2].legacy = true;
+        world.all().for_each(|i| world.boot(i));
+        world.write(1, "d/a");
+        world.run_for(REPAIRS);
+        world.crash(1, 0);
+        world.run_for(REPAIRS);
+        let silent = [(id_of(1), Silence::Offline), (id_of(2), Silence::Older)].into();
+        let freed = world.free(0, "d");
+        let listed = world.browse(0, Errand::List(ListQuery::default()));
+        let Ok(Outcome::Freed(report)) = &world.outcomes[&freed] else { panic!("no report") };
+        assert!(report.files == 0 && report.stopped.is_some() && report.silent == silent);
+        assert_eq!(world.outcomes[&listed], Ok(Outcome::Pages(Vec::new(), silent)));
+    });
+}
+
+#[test]
+fn a_query_without_the_key_learns_nothing() {
+    let mut world = World::new(1, Setup { members: 2, ..Setup::default() });
+    world.all().for_each(|i| world.boot(i));
+    world.write(0, "a");
+    world.run_for(REPAIRS);
+    world.machines[1].recorded = Some(Vec::new());
+    let question = Box::new(Question::List(ListQuery::default()));
+    let frame = FolderFrame::Query { folder: KEY.id(), number: 7, proof: [0; 32], question };
+    world.tell(0, Event::FromPeer { peer: id_of(1), frame });
+    world.run_for(SECOND);
+    let mut frames = world.machines[1].recorded.take().expect("they are recorded");
+    frames.retain(|frame| matches!(frame, FolderFrame::Reply { .. }));
+    assert_eq!(frames, [FolderFrame::Reply { number: 7, reply: Box::new(Reply::Refused) }]);
+}
+
+#[test]
+fn a_change_that_is_withdrawn_by_an_exclusion_leaves_no_backlog() {
+    Storm { changes: 50, selections: 10, faults: 6, ..Storm::default() }.run(37, some_members(37));
 }
 
 #[test]

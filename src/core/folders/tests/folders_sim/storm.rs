@@ -35,6 +35,7 @@ impl Storm {
     pub fn run(self, seed: u64, setup: Setup) {
         let mut world = World::new(seed, Setup { skewed: true, ..setup });
         world.stormy = true;
+        world.machines[1].store.db.selection.on_demand = self.selections > 0 && seed & 8 != 0;
         // Folders may have files in them before a member joins.
         for _ in 0..self.changes / 8 {
             let i = world.rng.index(setup.members);

@@ -43,6 +43,12 @@ impl Store {
     /// Checks the root, the mounts and the rules, as each scan does first.
     pub fn observe(&mut self) -> Result<Arc<Conditions>, Stop> {
         self.probe()?;
+        let observed = self.observe_anchors();
+        Ok(self.update_conditions(Arc::new(self.filter()), observed))
+    }
+
+    /// Returns whether they have changed.
+    pub fn observe_anchors(&mut self) -> bool {
         let forgotten =
             self.tree.exclusions > self.db.exclusions && self.db.anchors != Default::default();
         self.db.exclusions = self.db.exclusions.max(self.tree.exclusions);
@@ -56,7 +62,7 @@ impl Store {
             self.db.anchors = anchors;
             self.tree.generation = self.tree.generation.max(self.db.generation);
         }
-        Ok(self.update_conditions(Arc::new(self.filter()), observed))
+        observed
     }
 
     pub fn is_left_out(&self, path: &str) -> bool {

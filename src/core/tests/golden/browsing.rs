@@ -1,0 +1,48 @@
+//! The frames with which the files of a folder are listed and confirmed, as of 0.5.0.
+
+use kith_core::folders::FolderId;
+use kith_core::folders::browsing::listing::{
+    Extent, Item, ListQuery, Order, Page, Position, Shape,
+};
+use kith_core::folders::browsing::{Question, Reply};
+use kith_core::folders::entry::Kind;
+use kith_core::folders::frame::FolderFrame;
+use kith_core::folders::sharing::FolderSize;
+use kith_core::wire::Frame;
+
+use crate::{check_frames, list, text};
+
+#[test]
+fn browsing_frames_keep_their_bytes() {
+    let folder = FolderId([0xf0; 16]);
+    let query = |question| FolderFrame::Query {
+        folder,
+        number: 7,
+        proof: [0x33; 32],
+        question: Box::new(question),
+    };
+    let reply = |reply| FolderFrame::Reply { number: 7, reply: Box::new(reply) };
+    let after = Some(Position { rank: 1, path: text("a/b") });
+    let wanted =
+        ListQuery { path: text("a"), search: text("x"), order: Order::Newest, after, limit: 9 };
+    let extent = Extent { files: 1, bytes: 2, modified_ns: 3 };
+    let shapes = [Shape::Directory, Shape::Link, Shape::File(Some([0xc7; 32]))];
+    let items = list(shapes.map(|shape| Item { path: text("a/x"), shape, extent }));
+    let page =
+        Page { items, more: true, total: extent, exists: true, is_whole: false, is_selected: true };
+    let size = FolderSize { files: 1, bytes: 2, is_whole: true };
+    let link = Kind::Link { target: text("c") };
+    check_frames(
+        "browsing",
+        Frame::Folders,
+        &[
+            ("list", query(Question::List(wanted))),
+            ("copies", query(Question::Copies(list([(text("a/b"), link)])))),
+            ("working", reply(Reply::Working)),
+            ("refused", reply(Reply::Refused)),
+            ("page", reply(Reply::Page(page))),
+            ("held", reply(Reply::Copies(list([true, false])))),
+            ("size", FolderFrame::OfferSize { folder, size }),
+        ],
+    );
+}
