@@ -182,8 +182,8 @@ if [[ $1 == mail ]]; then
     shift
     command -v python3 >/dev/null || die 'python3 is missing'
     [[ "$*" != *--help* ]] || exec python3 "$ROOT/scripts/bench_mail" --help
-    [[ "$*" == *'--only lxmf'* ]] || build
-    [[ "$*" == *'--only kith'* ]] || mail_venv
+    [[ "$* " == *'--only lxmf '* ]] || build
+    [[ "$* " == *'--only kith '* ]] || mail_venv
     in_own_network python3 "$ROOT/scripts/bench_mail" "$@"
 fi
 

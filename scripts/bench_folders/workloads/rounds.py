@@ -46,7 +46,7 @@ class Suite:
     rsync: tuple[str, type[Pair]]
 
     def run(self, report: Report, inputs: Inputs, args: Namespace) -> None:
-        baselines: Systems = {f"kith {path}": (str(path), pairs.other_kith(path)) for path in args.baseline}
+        baselines: Systems = {f"kith {path}": (path, pairs.other_kith(Path(path))) for path in args.baseline}
         systems: Systems = {"kith": ("kith", pairs.Kith), **baselines, "rsync": self.rsync, **SYNCTHINGS}
         title = f"{self.title} {WATCHER}" if set(args.only) & set(SYNCTHINGS) else self.title
         table = report.table(title, self.rsync[0])
