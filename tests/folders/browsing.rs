@@ -126,10 +126,11 @@ fn a_path_that_no_member_keeps_is_unknown_and_a_directory_says_what_is_where() {
     assert_refused(lap.try_folder(&["cat", "notes/c/typo"]), "no such file");
 
     lap.folder(&["exclude", "notes/c"]);
-    lap.write("c/d/mine", "only here");
+    lap.write("c/d/mine", "mine");
     lap.write("c/top", "1");
     let shown = lap.folder(&["ls", "notes/c"]);
-    assert!(shown.contains("9 B here, 4 B on nas") && shown.contains("2 files, 10 B"), "{shown}");
+    assert!(shown.contains("4 B here, 4 B on nas"), "{shown}");
+    assert!(shown.contains("at least 2 files, 5 B"), "{shown}");
 }
 
 #[test]
@@ -189,6 +190,7 @@ fn an_offer_shows_its_size_and_files_until_it_is_unshared() {
     assert_eq!(size()["bytes"], 5_000);
     assert!(lap.node().tell(&["folders"]).contains(" free)"));
     assert_eq!(column(&ls(&lap, &["notes/2024"])["entries"], "relative"), ["2024/a"]);
+    assert_refused(lap.try_folder(&["cat", "notes/2024/a"]), "only offered");
 
     lap.folder(&["accept", "notes", "--on-demand"]);
     nas.wait_for(&[&lap]);

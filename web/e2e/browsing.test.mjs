@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { inspect, SCREENS } from "./harness/inspect.mjs";
-import { photo, video } from "./harness/media.mjs";
+import { photo, silence, video } from "./harness/media.mjs";
 import { suite } from "./harness/suite.mjs";
 import { until } from "./harness/wait.mjs";
 
@@ -24,6 +24,7 @@ test("an offer shows its size, and only the checked directories are downloaded",
   const { page } = visit;
   const files = {
     "2023/beach.jpg": await photo(page, 200),
+    "2023/memo.wav": silence(3),
     "2024/may/Tram 28.jpg": await photo(page, 45),
     "2024/may/film.webm": await video(page, VIDEO_S),
     "2024/june/hill.jpg": await photo(page, 120),
@@ -94,6 +95,12 @@ test("a remote video is sought without loading what lies before", world.page({},
   assert.ok(brightness > 196 && brightness < 218, `the frame has the brightness ${brightness}`);
   assert.ok(Math.max(...starts) > readFileSync(theirs(five, "2024/may/film.webm")).length / 2, "a later range was requested");
   await visit.shot("remote-video");
+}));
+
+test("a remote sound is decoded", world.page({}, async (visit, t, five) => {
+  await browse(visit, five, { dir: "2023" });
+  await entry(visit.page, "2023/memo.wav").locator(".name").click();
+  await until("its length is known", () => visit.page.locator(".stage audio").evaluate((one) => one.duration === 3));
 }));
 
 test("text, SVG and old versions are shown as text, and run nothing", world.page({}, async (visit, t, five) => {

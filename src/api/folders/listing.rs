@@ -267,7 +267,8 @@ pub(super) async fn list(
     if listed.listing.exists || listed.path.is_empty() {
         Ok(listed)
     } else if listed.silent.is_empty() {
-        let (why, remedy) = ("the folder has no such file or directory", "list its parent");
+        let why = "the folder has no such file or directory";
+        let remedy = "list its parent; what a device has excluded is listed only there";
         Err(Failure::new(StatusCode::NOT_FOUND, Code::NotFound, what, why, remedy))
     } else {
         Err(out_of_reach(what, &listed.silent, &context.view()))
@@ -326,13 +327,17 @@ fn entry(listed: Listed, root: Option<&PathBuf>, filter: &Filter, view: &View) -
         files: item.extent.files,
         modified_ms: item.extent.modified_ns.div_euclid(1_000_000),
         here: match here {
+            Some(here) if held.files == 0 || here == held || item.shape != Shape::Directory => {
+                Here::All
+            }
+            // The dates of synced files may be rounded, and other files may be here besides.
             Some(here)
-                if held.files == 0 || (here.files, here.bytes) == (held.files, held.bytes) =>
+                if here.files >= held.files
+                    && here.bytes >= held.bytes
+                    && selection.keeps_whole(path) =>
             {
                 Here::All
             }
-            // The members' files arrive by themselves, and others may be here besides.
-            Some(here) if here.files > held.files && selection.keeps_whole(path) => Here::All,
             Some(here) if here.files > 0 => Here::Some,
             _ => Here::None,
         },

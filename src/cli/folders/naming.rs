@@ -3,13 +3,14 @@
 use std::io::ErrorKind;
 use std::path::{Component, Path, PathBuf, is_separator};
 
-use crate::api::folders::{Folder, FolderLookupError, find};
+use crate::api::folders::{Folder, FolderLookupError, Folders, find};
 use crate::api::op;
 use crate::cli::client::Client;
-use crate::cli::error::CliError;
+use crate::cli::error::{CliError, Exit};
 use crate::os::shell::expand_home;
 use crate::os::{canonical, name};
 use crate::store::paths::to_text;
+use crate::text::in_shell;
 use crate::text::program::KITH;
 use crate::text::typed::folded;
 
@@ -86,13 +87,20 @@ pub fn inside(client: &Client, path: &Path) -> Result<PathBuf, CliError> {
     let Some(Component::Normal(name)) = parts.next().filter(|_| has_slash) else {
         return Ok(path.to_owned());
     };
-    let folders = list(client)?;
+    let Folders { folders, offers, .. } = client.call(&op::folders())?;
     let is_here = !is_missing(Path::new(name))
         || spellings(Path::new(".")).iter().any(|at| find(&folders, &at.to_string_lossy()).is_ok());
-    Ok(match find(&folders, &name.to_string_lossy()) {
-        Ok(folder) if !is_here => Path::new(&folder.path).join(parts),
-        _ => path.to_owned(),
-    })
+    let name = name.to_string_lossy();
+    match find(&folders, &name) {
+        _ if is_here => Ok(path.to_owned()),
+        Ok(folder) => Ok(Path::new(&folder.path).join(parts)),
+        Err(_) if offers.iter().any(|offer| offer.name == name) => {
+            let remedy = format!("{KITH} folder accept {} --on-demand", in_shell(&name));
+            let what = format!("cannot use {}", path.display());
+            Err(CliError::new(Exit::Failed, what, "the folder is only offered".into(), &remedy))
+        }
+        Err(_) => Ok(path.to_owned()),
+    }
 }
 
 /// The folder, and whether the text names its root.

@@ -48,13 +48,13 @@ pub fn include(client: &Client, args: &SomePaths) -> Result<(), CliError> {
 fn expected(listing: Result<FolderListing, CliError>) -> String {
     let listing = match listing {
         Ok(listing) => listing,
-        Err(error) => return format!("; nothing arrives now ({})", error.in_short()),
+        Err(error) => return format!("; its size is unknown ({})", error.in_short()),
     };
     let bytes = listing.bytes.saturating_sub(listing.here_bytes);
     match listing.free_bytes.filter(|free| bytes > *free) {
         _ if bytes == 0 => String::new(),
         Some(free) => format!("; it needs {}, but only {} are free", size(bytes), size(free)),
-        None => format!("; {} will be downloaded", size(bytes)),
+        None => format!("; at least {} will be downloaded", size(bytes)),
     }
 }
 
@@ -71,7 +71,7 @@ pub fn exclude(client: &Client, args: &SomePaths, free: bool) -> Result<(), CliE
             None => (
                 format!("{} must stay", quantity(freed.kept_files, "file")),
                 format!(
-                    "delete or move what you do not need; {KITH} folder include syncs the rest, and you can free it after {KITH} folder wait"
+                    "to sync them, use {KITH} folder include, and free them after {KITH} folder wait"
                 ),
             ),
         };

@@ -43,7 +43,10 @@ pub fn listing(all: &FolderListing, zone: &TimeZone, style: TerminalStyle) -> St
         ]);
     }
     let mut text = if all.entries.is_empty() { String::new() } else { table.lines() };
-    let known = if all.unasked.is_empty() { "" } else { "at least " };
+    // The files in an excluded directory need not be those that members have.
+    let is_mixed = |one: &ListedEntry| one.here == Here::Some && one.sync == SyncRule::Excluded;
+    let is_known = all.unasked.is_empty() && !all.entries.iter().any(is_mixed);
+    let known = if is_known { "" } else { "at least " };
     let (files, bytes, here) = (quantity(all.files, "file"), size(all.bytes), size(all.here_bytes));
     text += &format!("{known}{files}, {bytes}; {here} on this device\n");
     if all.next.is_some() {

@@ -120,7 +120,7 @@ fn local(root: &Root, query: &ListQuery) -> io::Result<Page> {
             FileType::File => Shape::File(None),
         };
         let bytes = if meta.is_file() { meta.bytes } else { 0 };
-        lister.add(path, shape, bytes, if meta.is_dir() { 0 } else { meta.modified_ns() });
+        lister.add(path, shape, bytes, meta.modified_ns());
         Ok(())
     };
     if query.search.is_empty() {

@@ -59,3 +59,15 @@ export async function video(page, seconds) {
   const cues = cuesFrom(info.length + tracks.length + cuesFrom(0).length);
   return Buffer.concat([element("1a45dfa3", element("4282", "webm"), element("4287", 4), element("4285", 2)), element("18538067", info, tracks, cues, ...clusters)]);
 }
+
+/** A WAV file with one channel of 8,000 bytes a second. */
+export function silence(seconds) {
+  const bytes = 8000 * seconds;
+  const file = Buffer.alloc(44 + bytes, 128);
+  file.write("RIFF....WAVEfmt ");
+  file.write("data", 36);
+  // At 20 are PCM and one channel, and at 32 one byte for each sample and 8 bits.
+  const words = [[4, 36 + bytes], [16, 16], [20, 0x1_0001], [24, 8000], [28, 8000], [32, 0x8_0001], [40, bytes]];
+  for (const [at, value] of words) file.writeUInt32LE(value, at);
+  return file;
+}

@@ -45,7 +45,7 @@ pub enum WhyKept {
     #[error("it is ignored, so it is not synced")]
     Ignored,
     /// No member holds it.
-    #[error("no other member has confirmed a copy; it may be changed or deleted there")]
+    #[error("no other member has confirmed a copy, so this may be the last one")]
     Unconfirmed,
     /// It cannot be read or removed, for this reason.
     #[error("{0}")]

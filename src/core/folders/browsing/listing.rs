@@ -214,7 +214,8 @@ impl<'a> Lister<'a> {
         }
         self.page.exists = true;
         let is_directory = shape == Shape::Directory;
-        let extent = Extent { files: u64::from(!is_directory), bytes, modified_ns };
+        let file = Extent { files: 1, bytes, modified_ns };
+        let extent = if is_directory { Extent::default() } else { file };
         let parent = if is_directory { path } else { above(path).next().unwrap_or("") };
         let last = self.last.take().filter(|(last, _)| last == parent).unwrap_or_else(|| {
             let way = std::iter::once(parent).chain(above(parent));
