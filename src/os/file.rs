@@ -188,6 +188,11 @@ impl File {
         sync_data(&self.fd)
     }
 
+    /// As [`File::sync`], for a file that is open only for reading. Windows cannot do that, and does nothing.
+    pub fn sync_read_only(&self) -> io::Result<()> {
+        if cfg!(unix) { self.sync() } else { Ok(()) }
+    }
+
     /// As [`File::sync`], as part of a batch.
     pub fn sync_in(&self, batch: &mut Batch) -> io::Result<()> {
         let _call = self.faults.begin(Op::Sync)?;

@@ -91,7 +91,9 @@ pub(super) fn warn_of_directory(client: &Client, path: &str) -> Result<(), CliEr
     let folders = list(client)?;
     if let Some(folder) = lookup(&folders, path).ok().filter(|one| !one.excluded.is_empty()) {
         let paths = first_few(&folder.excluded);
-        print_note(&format!("excluded here as before: {paths}; {KITH} folder include syncs them"));
+        print_note(&format!(
+            "excluded here as before: {paths}; {KITH} folder include PATH syncs one"
+        ));
     }
     Ok(())
 }

@@ -71,7 +71,7 @@ pub fn exclude(client: &Client, args: &SomePaths, free: bool) -> Result<(), CliE
             None => (
                 format!("{} must stay", quantity(freed.kept_files, "file")),
                 format!(
-                    "to sync them, use {KITH} folder include, and free them after {KITH} folder wait"
+                    "to sync them, use {KITH} folder include PATH, and free them after {KITH} folder wait"
                 ),
             ),
         };

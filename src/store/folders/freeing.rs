@@ -42,8 +42,7 @@ pub(super) fn check(root: &Root, files: &[NamedKind]) -> io::Result<Vec<bool>> {
         let name = real(split(path).1);
         let file = meta.is_file().then(|| place.dir.open_file(&name)).transpose()?;
         if !is_synced || place.submounted {
-            // Windows syncs only files that are open for writing.
-            file.iter().filter(|_| cfg!(unix)).try_for_each(|file| file.sync())?;
+            file.iter().try_for_each(|file| file.sync_read_only())?;
             place.dir.sync()?;
         }
         file.iter().for_each(|file| file.drop_cached());
