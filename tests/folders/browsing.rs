@@ -5,7 +5,7 @@ use std::process::{Child, Stdio};
 
 use serde_json::Value;
 
-use crate::common::{Done, control, text};
+use crate::common::{Done, control, text, wait_until};
 use crate::folders::machine::{Machine, column, list, noise, running, share, summary};
 use crate::folders::sharing::{assert_refused, enable_list, until_offered};
 
@@ -109,8 +109,9 @@ fn what_an_absent_member_has_is_unknown_and_not_missing() {
     assert_refused(lap.try_folder(&["cat", "notes/a/b"]), "nas has paused the folder");
     nas.stop();
     lap.until("nas is gone", |status| status["members"][0]["presence"] != "online");
-    crate::common::wait_until("nas is offline", || lap.node().sees(&nas.id) != "alive");
+    wait_until("nas is offline", || lap.node().sees(&nas.id) != "alive");
     assert_refused(lap.try_folder(&["cat", "notes/a/b"]), "nas is offline");
+    assert_refused(lap.try_folder(&["cat", "notes/a/b"]), "keeps the whole folder: nas");
     assert_refused(lap.try_folder(&["ls", "notes/a"]), "nas is offline");
     assert!(lap.folder(&["ls", "notes/"]).contains("nas is offline, so files may be missing"));
 
@@ -122,6 +123,7 @@ fn what_an_absent_member_has_is_unknown_and_not_missing() {
 fn a_path_that_no_member_keeps_is_unknown_and_a_directory_says_what_is_where() {
     let [nas, lap] = on_demand(["nas", "lap"], &[("a/b", b"text"), ("c/d/e", b"four")]);
     nas.folder(&["exclude", "notes/a"]);
+    nas.wait_for(&[&lap]);
     assert_refused(lap.try_folder(&["cat", "notes/a/b"]), "nas keeps only a part");
     assert_refused(lap.try_folder(&["cat", "notes/c/typo"]), "no such file");
 
@@ -131,6 +133,44 @@ fn a_path_that_no_member_keeps_is_unknown_and_a_directory_says_what_is_where() {
     let shown = lap.folder(&["ls", "notes/c"]);
     assert!(shown.contains("4 B here, 4 B on nas"), "{shown}");
     assert!(shown.contains("at least 2 files, 5 B"), "{shown}");
+}
+
+#[test]
+fn what_a_member_cannot_read_is_unknown_and_not_missing() {
+    let [nas, lap] = on_demand(["nas", "lap"], &[("a/old", b"text"), ("b/old", b"text")]);
+    nas.fail_disk("1000 list");
+    nas.sh("mkdir trip && echo Lisbon >trip/tram && mv trip notes/a");
+    let finds = |machine: &Machine, text: &str| {
+        wait_until(text, || machine.folder(&["ls", "notes/", "--find", "tram"]).contains(text))
+    };
+    finds(&lap, "nas cannot read some of its files");
+    finds(&nas, "nas cannot read some of its files");
+    assert_refused(lap.try_folder(&["cat", "notes/a/trip/tram"]), "nas cannot read some");
+    nas.fail_disk("");
+    nas.wait_for(&[&lap]);
+    finds(&lap, "\n1 file");
+}
+
+#[test]
+fn a_member_that_was_cut_off_from_its_download_does_not_speak_for_the_folder() {
+    let [mut nas, mut desk, lap] = on_demand(["nas", "desk", "lap"], &[]);
+    nas.stop();
+    nas.limit_uploads(100_000);
+    nas.start();
+    nas.write_atomically("film", film());
+    desk.until_downloading();
+    nas.stop();
+    for is_restarted in [false, true] {
+        if is_restarted {
+            desk.stop();
+            desk.start();
+        }
+        lap.wait_for(&[&desk]);
+        for reader in [&lap, &desk] {
+            wait_until("nas is offline", || reader.node().sees(&nas.id) != "alive");
+            assert_refused(reader.try_folder(&["cat", "notes/film"]), "nas is offline");
+        }
+    }
 }
 
 #[test]
@@ -186,7 +226,7 @@ fn an_offer_shows_its_size_and_files_until_it_is_unshared() {
     nas.folder(&["share", "notes", "--with", &lap.id]);
     until_offered(&lap, 1);
     let size = || lap.node().json("folders")["offers"][0]["size"].take();
-    crate::common::wait_until("the size is known", || size()["whole"] == true);
+    wait_until("the size is known", || size()["whole"] == true);
     assert_eq!(size()["bytes"], 5_000);
     assert!(lap.node().tell(&["folders"]).contains(" free)"));
     assert_eq!(column(&ls(&lap, &["notes/2024"])["entries"], "relative"), ["2024/a"]);

@@ -17,7 +17,9 @@ use crate::api::common::context::ApiContext;
 use crate::api::common::failure::{Code, Failure};
 use crate::api::common::local_path::{absolute, name_or_path, portable};
 use crate::api::operation::operations;
-use crate::folders::browsing::listing::{ITEMS_MAX, ListQuery, Listed, Order, Position, Shape};
+use crate::folders::browsing::listing::{
+    Coverage, ITEMS_MAX, ListQuery, Listed, Order, Position, Shape,
+};
 use crate::folders::browsing::{Silence, Silent};
 use crate::folders::filter::Filter;
 use crate::folders::is_conflict;
@@ -59,7 +61,7 @@ pub struct FolderListing {
     /// The value of `after` for the next page; null on the last page.
     #[schema(required)]
     pub next: Option<String>,
-    /// The members whose files may be missing.
+    /// The devices whose files may be missing. This one can be among them.
     pub unasked: Vec<UnaskedMember>,
     /// With `to`, the space that is usable there; null if that is unknown.
     #[schema(required)]
@@ -283,10 +285,16 @@ pub(super) fn out_of_reach(what: &str, silent: &Silent, view: &View) -> Failure 
         true => "it is not on this device, and the folder has no other member".to_owned(),
         false => format!("it is not on this device, and {}", first_few(&reasons)),
     };
-    let remedy = if silent.values().any(|why| *why == Silence::Older) {
+    let holders = silent.iter().filter(|(_, why)| **why == Silence::Offline { keeps_all: true });
+    let holders = Vec::from_iter(holders.map(|(id, _)| labelled(*id, view).label));
+    let remedy = if !holders.is_empty() {
+        &format!("start a device that keeps the whole folder: {}", first_few(&holders))
+    } else if silent.values().any(|why| *why == Silence::Older) {
         "upgrade kith on that member, or include the path here to sync it"
-    } else if silent.values().all(|why| *why == Silence::Partial) {
+    } else if silent.values().all(|why| *why == Silence::Incomplete(Coverage::Partial)) {
         "check the path, or include it on a member that has it"
+    } else if silent.values().all(|why| matches!(why, Silence::Incomplete(_))) {
+        "check the path, and the folder's status on that device"
     } else if silent.values().all(|why| *why == Silence::Lacks) {
         "the file may have changed; try again"
     } else {
@@ -298,12 +306,15 @@ pub(super) fn out_of_reach(what: &str, silent: &Silent, view: &View) -> Failure 
 pub(super) fn unasked(silent: &Silent, view: &View) -> Vec<UnaskedMember> {
     let described = silent.iter().map(|(id, why)| {
         let why = match why {
-            Silence::Offline => "is offline",
+            Silence::Offline { .. } => "is offline",
             Silence::Older => "runs an older version of kith that cannot list or confirm files",
             Silence::NoAnswer => "does not answer",
             Silence::Refused => "has paused the folder or cannot read it",
             Silence::Unshared => "no longer shares the folder with this device",
-            Silence::Partial => "keeps only a part of the folder",
+            Silence::Incomplete(Coverage::Partial) => "keeps only a part of the folder",
+            Silence::Incomplete(Coverage::Unreadable) => "cannot read some of its files",
+            Silence::Incomplete(Coverage::Scanning) => "is still scanning its files",
+            Silence::Incomplete(_) => "has changes that are not synced",
             Silence::Lacks => "has no sound copy of this version",
         };
         UnaskedMember { member: labelled(*id, view), why: why.to_owned() }

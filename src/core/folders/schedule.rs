@@ -31,6 +31,8 @@ const MAPPED_EVERY: Duration = Duration::from_secs(60);
 const MAPPED_AFTER: Duration = Duration::from_secs(10);
 /// Work that is repeated without a known change rests this many times as long as it took.
 const REST_FACTOR: u32 = 10;
+/// A scan that takes this long may have met many new files.
+const SLOW_AFTER: Duration = Duration::from_secs(2);
 /// Number of large files that are hashed at once.
 const LARGE_AT_ONCE: usize = 2;
 /// Maximum number of noticed paths that wait for a scan. A full scan finds the others.
@@ -338,6 +340,18 @@ impl Schedule {
     /// Whether a scan has put a file off, because it is large or being written.
     pub fn is_put_off(&self, path: &str) -> bool {
         self.is_unread(path) || self.moving.contains_key(path)
+    }
+
+    /// The paths that were put off, or that a slow scan is reading. The root stands for a full scan.
+    pub fn delayed(&self, now: Time) -> impl Iterator<Item = &str> {
+        let running = self.running.values().flat_map(move |Running { scope, begun }| match scope {
+            Scope::Large(target) => vec![&*target.path],
+            _ if now.since(*begun) < SLOW_AFTER => Vec::new(),
+            Scope::Paths(targets) => targets.iter().map(|target| &*target.path).collect(),
+            Scope::Full { .. } => vec![""],
+            Scope::Scrub(_) | Scope::Mapped | Scope::Probe => Vec::new(),
+        });
+        running.chain(self.large.keys().chain(self.moving.keys()).map(|path| &**path))
     }
 
     fn is_reading_paths(&self) -> bool {

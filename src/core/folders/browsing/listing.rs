@@ -155,6 +155,24 @@ impl Item {
     }
 }
 
+/// How far the index of a device can be relied on, at and below a path.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Coverage {
+    /// The device has not selected all of it.
+    #[default]
+    Partial,
+    /// Its disk has something that it cannot read.
+    Unreadable,
+    /// Its disk may have files that it has not read yet.
+    Scanning,
+    /// Its disk has changes that it has not published.
+    Unpublished,
+    /// The index has all that is on its disk, but other members may have more.
+    Local,
+    /// It lacks nothing.
+    Whole,
+}
+
 /// The page of one device.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Page {
@@ -166,10 +184,8 @@ pub struct Page {
     pub total: Extent,
     /// Whether anything is at the path of the query.
     pub exists: bool,
-    /// Whether the device has all files that it knows of.
-    pub is_whole: bool,
-    /// Whether the device has selected all at and below the path of the query.
-    pub is_selected: bool,
+    /// What the device may lack at and below that path.
+    pub coverage: Coverage,
 }
 
 /// Makes a page from all paths of a device, in any order.

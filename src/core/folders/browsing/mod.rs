@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use self::freeing::Freeing;
 pub use self::freeing::{Candidate, FreeReport, Kept, Stock, WhyKept};
-use self::listing::{ListQuery, Page};
+use self::listing::{Coverage, ListQuery, Page};
 use self::poll::Poll;
 use self::reading::Reading;
 pub use self::reading::{PartWanted, is_part_of};
@@ -79,7 +79,10 @@ pub enum Reply {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Silence {
     /// It is not reachable.
-    Offline,
+    Offline {
+        /// Whether it kept the whole folder when it was last seen.
+        keeps_all: bool,
+    },
     /// It runs a version that cannot be browsed.
     Older,
     /// It has not answered in time.
@@ -88,8 +91,8 @@ pub enum Silence {
     Refused,
     /// The member list keeps it and this device apart.
     Unshared,
-    /// It has answered, but neither it nor another member has selected all of the path.
-    Partial,
+    /// It has answered, but may lack files, and no other member has them all.
+    Incomplete(Coverage),
     /// It does not have the requested version of a file.
     Lacks,
 }
@@ -111,7 +114,7 @@ pub enum Errand {
 /// The result of an [`Errand`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// The pages, not checked yet. If one of them is whole, no member counts as silent.
+    /// The pages, not checked yet. If one of them is whole, no other device counts as silent.
     Pages(Vec<(NodeId, Page)>, Silent),
     /// The part is in the buffer of a request, not checked yet.
     Part {
@@ -222,15 +225,21 @@ impl Browsing {
         match (errand, around.folders.get(&id)) {
             _ if self.len() >= ERRANDS_MAX => return Err(BrowseError::TooMany),
             (Errand::List(query), folder) => {
+                let own = folder.map(|folder| folder.coverage(&query.path, now));
                 let (key, members) = match (folder, offer) {
-                    (Some(folder), _) if folder.is_whole() => (folder.key, Vec::new()),
+                    (Some(folder), _) if own == Some(Coverage::Whole) => (folder.key, Vec::new()),
                     (Some(folder), _) => (folder.key, folder.vouchers()),
                     (None, Some(OfferRow { from, offer, .. })) => {
                         (offer.key, offer.writers.iter().copied().chain([from]).collect())
                     }
                     (None, None) => return Err(BrowseError::NotRunning),
                 };
-                self.lists.insert(job, Poll::new(key, members, Question::List(query), now));
+                let mut poll = Poll::new(key, members, Question::List(query), now);
+                // This device lists its unpublished files, too.
+                if let Some(own @ (Coverage::Unreadable | Coverage::Scanning)) = own {
+                    poll.silent.insert(around.me, Silence::Incomplete(own));
+                }
+                self.lists.insert(job, poll);
             }
             (_, None) => return Err(BrowseError::NotRunning),
             (Errand::Read(wanted), _) => _ = self.reads.insert(job, Reading::new(id, wanted, now)),

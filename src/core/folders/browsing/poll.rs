@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::listing::Coverage;
 use super::{Outcome, Question, Reply, Silence, Silent, Step};
 use crate::folders::event::Effect;
 use crate::folders::frame::FolderFrame;
@@ -46,7 +47,8 @@ pub(super) fn obstacle(id: &NodeId, key: &FolderKey, around: &Surroundings) -> O
     if !around.allows(id, &key.id()) {
         Some(Silence::Unshared)
     } else if !is_reachable(id, around) {
-        Some(Silence::Offline)
+        let keeps_all = around.folders.get(&key.id()).is_some_and(|folder| folder.is_kept_by(id));
+        Some(Silence::Offline { keeps_all })
     } else if around.access.is_held(id) {
         Some(Silence::NoAnswer)
     } else {
@@ -116,12 +118,20 @@ impl Poll {
         self.awaited.is_empty()
     }
 
+    /// Whether this device has selected all that is listed.
+    fn is_kept_here(&self, around: &Surroundings) -> bool {
+        let Question::List(query) = &self.question else { return false };
+        let folder = around.folders.get(&self.key.id());
+        folder.is_some_and(|folder| folder.coverage(&query.path, around.now) != Coverage::Partial)
+    }
+
     /// Takes a step, and returns the pages once all have come, or one from a member that has all.
     pub fn pages(&mut self, step: &mut Step) -> Option<Outcome> {
-        let is_whole =
-            |(_, reply): &(_, Reply)| matches!(reply, Reply::Page(page) if page.is_whole);
-        if self.replies.iter().any(is_whole) {
-            self.silent.clear();
+        let has_whole = self.replies.iter().any(
+            |(_, reply)| matches!(reply, Reply::Page(page) if page.coverage == Coverage::Whole),
+        );
+        if has_whole {
+            self.silent.retain(|id, _| *id == step.around.me);
         } else if !self.advance(step) {
             return None;
         }
@@ -131,8 +141,15 @@ impl Poll {
         });
         let pages = Vec::from_iter(pages);
         // What is excluded is not listed, although it may be on a disk or in a replica.
-        if !pages.iter().any(|(_, page)| page.is_selected) {
-            self.silent.extend(pages.iter().map(|(id, _)| (*id, Silence::Partial)));
+        let is_kept = pages.iter().any(|(_, page)| page.coverage != Coverage::Partial)
+            || self.is_kept_here(step.around);
+        for (id, page) in &pages {
+            let may_hide_files = match page.coverage {
+                Coverage::Partial => !is_kept,
+                Coverage::Unreadable | Coverage::Scanning | Coverage::Unpublished => !has_whole,
+                Coverage::Local | Coverage::Whole => false,
+            };
+            self.silent.extend(may_hide_files.then_some((*id, Silence::Incomplete(page.coverage))));
         }
         Some(Outcome::Pages(pages, std::mem::take(&mut self.silent)))
     }

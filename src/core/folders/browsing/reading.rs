@@ -111,7 +111,7 @@ impl Reading {
                 return None;
             }
             silent.extend(others.iter().map(|id| match is_reachable(id, step.around) {
-                false => (*id, Silence::Offline),
+                false => (*id, Silence::Offline { keeps_all: folder.is_kept_by(id) }),
                 true if coming.contains(id) => (*id, Silence::NoAnswer),
                 true => (*id, Silence::Refused),
             }));

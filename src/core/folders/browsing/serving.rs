@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::listing::Coverage;
 use super::{DiskResult, DiskTask, NamedKind, Question, Reply};
 use crate::folders::event::Effect;
 use crate::folders::frame::FolderFrame;
@@ -22,8 +23,8 @@ struct Asked {
     peer: NodeId,
     folder: FolderId,
     number: u64,
-    /// The path that the disk lists.
-    path: FolderPath,
+    /// The path that the disk lists, and its coverage before that.
+    listed: (FolderPath, Coverage),
     /// The files that the disk checks, and where each is among `count` in the question.
     files: Vec<(usize, NamedKind)>,
     count: usize,
@@ -62,12 +63,12 @@ impl Serving {
             out.push(reply(peer, number, Reply::Working));
             return Vec::new();
         }
-        let path = FolderPath::default();
-        let mut asked = Asked { peer, folder: id, number, path, files: Vec::new(), count: 0 };
+        let listed = Default::default();
+        let mut asked = Asked { peer, folder: id, number, listed, files: Vec::new(), count: 0 };
         let mut held = Vec::new();
         let task = match question {
             Question::List(query) => {
-                asked.path = (*query.path).into();
+                asked.listed = ((*query.path).into(), folder.coverage(&query.path, around.now));
                 DiskTask::List(query)
             }
             Question::Copies(files) => {
@@ -96,7 +97,8 @@ impl Serving {
         around: &Surroundings,
         out: &mut Vec<Effect>,
     ) {
-        let Some(Asked { peer, folder: id, number, path, files, count }) = self.0.remove(&task)
+        let Some(Asked { peer, folder: id, number, listed: (path, coverage), files, count }) =
+            self.0.remove(&task)
         else {
             return;
         };
@@ -104,8 +106,8 @@ impl Serving {
         let folder = folder.filter(|folder| folder.talks_to(&peer) && folder.view().is_active());
         let answer = match folder.zip(result) {
             Some((folder, DiskResult::List(mut page))) => {
-                page.is_whole = folder.is_whole();
-                page.is_selected = folder.selects(&path);
+                // The page was made at some time between the two.
+                page.coverage = coverage.min(folder.coverage(&path, around.now));
                 Reply::Page(page)
             }
             Some((folder, DiskResult::Check(found))) => {

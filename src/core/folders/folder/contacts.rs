@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
 
+use super::holding::Informant;
 use super::wants::Origin;
 use super::{Folder, Turn};
 use crate::folders::contact::{Contact, Sighting, Standing, Urgency};
@@ -203,6 +204,9 @@ impl Folder {
         let troubles = troubles.collect();
         let unsent =
             member.progress.filter(|_| self.view().may_write(peer)).map_or(0, |p| p.unsent);
+        if held > 0 || unsent > 0 {
+            self.informants.insert(*peer, Informant::Interrupted);
+        }
         let contact = self.contact(*peer, turn);
         contact.progress = member.progress.unwrap_or_default();
         contact.reported = member.reported_status();

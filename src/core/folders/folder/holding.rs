@@ -2,9 +2,22 @@
 
 use super::{Folder, Phase, Turn};
 use crate::folders::browsing::NamedKind;
+use crate::folders::browsing::listing::Coverage;
+use crate::folders::index::is_within;
 use crate::folders::status::Presence;
-use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
+use crate::mesh::{NodeId, Time};
+
+/// What a member that may write has sent of its entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Informant {
+    /// Its link has ended before all its changes were here.
+    Interrupted,
+    /// All, but it may have lacked files itself.
+    Partial,
+    /// All, and it had the whole folder.
+    Whole,
+}
 
 impl Folder {
     /// Whether this device leaves out files that members may have.
@@ -12,26 +25,53 @@ impl Folder {
         self.declines || self.conditions.iter().any(|known| known.filter.selection.is_partial())
     }
 
-    /// Whether this device has all files that it knows of.
-    pub fn is_whole(&self) -> bool {
-        let is_alone = self.vouchers().is_empty() && (!self.joining || self.writers.is_empty());
-        self.phase == Phase::Running
-            && (self.is_informed || is_alone)
-            && !(self.is_partial() || self.overrun)
-            && self.index.strays().is_empty()
+    /// What the index may lack at and below a path.
+    pub fn coverage(&self, path: &str, now: Time) -> Coverage {
+        let hides_files = |other: &str| {
+            (is_within(other, path) || is_within(path, other))
+                && self.index.get(other).is_none_or(|row| !row.kind().has_content())
+        };
+        if self.conditions.iter().any(|known| !known.filter.selection.keeps_whole(path)) {
+            Coverage::Partial
+        } else if self.schedule.setbacks.has_failed_within(path) {
+            Coverage::Unreadable
+        } else if self.phase == Phase::Starting || self.schedule.delayed(now).any(hides_files) {
+            Coverage::Scanning
+        } else if self.phase != Phase::Running || self.limit_reached || self.has_strays_within(path)
+        {
+            Coverage::Unpublished
+        } else if self.is_partial() || !self.has_received_all() {
+            Coverage::Local
+        } else {
+            Coverage::Whole
+        }
+    }
+
+    /// Whether all that the members had is here.
+    fn has_received_all(&self) -> bool {
+        let members = Vec::from_iter(self.vouchers().iter().map(|id| self.informants.get(id)));
+        let has_heard_all = (!self.joining || self.writers.is_empty()) && !members.contains(&None);
+        (has_heard_all || members.contains(&Some(&Informant::Whole)))
+            && !members.contains(&Some(&Informant::Interrupted))
+            && !self.overrun
             && self.wanted_here() == 0
     }
 
-    /// Notes when a member that may write has sent all that this device lacks.
-    pub(super) fn note_informed(&mut self, turn: &Turn) {
-        self.is_informed = self.is_informed
-            || (self.members.iter())
-                .any(|(id, member)| member.has_sent_all(turn.now) && self.view().may_write(id));
+    /// Notes the members that may write, and have sent all their entries that this device lacks.
+    pub(super) fn note_informants(&mut self, turn: &Turn) {
+        for (id, member) in &self.members {
+            if member.has_sent_all(turn.now) && self.view().may_write(id) {
+                let has_all = member.progress.is_some_and(|one| !one.partial && one.wanted == 0);
+                let now = if has_all { Informant::Whole } else { Informant::Partial };
+                self.informants.entry(*id).and_modify(|was| *was = now.max(*was)).or_insert(now);
+            }
+        }
     }
 
-    /// Whether the user's selection covers all at and below a path.
-    pub fn selects(&self, path: &str) -> bool {
-        self.conditions.as_ref().is_some_and(|known| known.filter.selection.keeps_whole(path))
+    /// Whether a member kept the whole folder when it last reported.
+    pub fn is_kept_by(&self, id: &NodeId) -> bool {
+        let record = self.state.members.get(id);
+        record.is_some_and(|record| record.last_contact_ms > 0 && !record.partial && !record.legacy)
     }
 
     /// Whether this device syncs a file, and knows of nothing that would replace it.

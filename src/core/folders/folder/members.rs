@@ -250,7 +250,7 @@ impl Folder {
 
     /// Sends members what is due.
     pub(super) fn talk(&mut self, turn: &mut Turn) {
-        self.note_informed(turn);
+        self.note_informants(turn);
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         let progress = Progress {
             // Files that have not been read yet may lack what the member has.

@@ -211,8 +211,8 @@ pub(super) struct Folder {
     departures: Departures,
     /// Whether a member has a file that the present rules ignore.
     declines: bool,
-    /// Whether a member has sent all that this node lacks, since the filter last changed.
-    is_informed: bool,
+    /// What the members have sent since the filter last changed.
+    informants: BTreeMap<NodeId, holding::Informant>,
     moves: Moves,
     /// Whether paths were left out because the index is full.
     limit_reached: bool,
@@ -304,7 +304,7 @@ impl Folder {
             settling: Settling::default(),
             departures: Departures::default(),
             declines: false,
-            is_informed: false,
+            informants: BTreeMap::new(),
             moves: Moves::default(),
             limit_reached: false,
             overrun: false,

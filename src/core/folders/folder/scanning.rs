@@ -317,7 +317,8 @@ impl Folder {
             }
         }
         if old.as_ref().is_none_or(|old| old.filter != new.filter) {
-            (self.declines, self.is_informed) = (false, false);
+            self.declines = false;
+            self.informants.clear();
             if self.exclusions.follow_filter(&view!(self)) {
                 self.state_changed(turn.now);
             }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{ShareBook, ShareState, Surroundings};
 use crate::folders::FolderId;
+use crate::folders::browsing::listing::Coverage;
 use crate::folders::event::Effect;
 use crate::folders::frame::FolderFrame;
 use crate::mesh::record::BROWSING;
@@ -58,7 +59,7 @@ impl Sizes {
             let size = FolderSize {
                 files: totals.files,
                 bytes: totals.bytes,
-                is_whole: folder.is_whole(),
+                is_whole: folder.coverage("", around.now) == Coverage::Whole,
             };
             match self.told.get(&(peer, id)) {
                 Some(told) if *told == size => {}

@@ -2,7 +2,7 @@
 
 use kith_core::folders::FolderId;
 use kith_core::folders::browsing::listing::{
-    Extent, Item, ListQuery, Order, Page, Position, Shape,
+    Coverage, Extent, Item, ListQuery, Order, Page, Position, Shape,
 };
 use kith_core::folders::browsing::{Question, Reply};
 use kith_core::folders::entry::Kind;
@@ -28,8 +28,7 @@ fn browsing_frames_keep_their_bytes() {
     let extent = Extent { files: 1, bytes: 2, modified_ns: 3 };
     let shapes = [Shape::Directory, Shape::Link, Shape::File(Some([0xc7; 32]))];
     let items = list(shapes.map(|shape| Item { path: text("a/x"), shape, extent }));
-    let page =
-        Page { items, more: true, total: extent, exists: true, is_whole: false, is_selected: true };
+    let page = Page { items, more: true, total: extent, exists: true, coverage: Coverage::Local };
     let size = FolderSize { files: 1, bytes: 2, is_whole: true };
     let link = Kind::Link { target: text("c") };
     check_frames(

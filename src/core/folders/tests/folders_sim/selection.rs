@@ -189,7 +189,8 @@ fn a_member_that_is_away_or_too_old_is_named_at_once_and_confirms_nothing() {
         world.run_for(REPAIRS);
         world.crash(1, 0);
         world.run_for(REPAIRS);
-        let silent = [(id_of(1), Silence::Offline), (id_of(2), Silence::Older)].into();
+        let silent =
+            [(id_of(1), Silence::Offline { keeps_all: true }), (id_of(2), Silence::Older)].into();
         let freed = world.free(0, "d");
         let listed = world.browse(0, Errand::List(ListQuery::default()));
         let Ok(Outcome::Freed(report)) = &world.outcomes[&freed] else { panic!("no report") };
