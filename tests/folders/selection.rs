@@ -248,3 +248,35 @@ fn a_folder_that_does_not_fit_is_announced_reported_whole_and_freed() {
     sync(&[&lap, &nas]);
     assert_eq!(nas.files().len(), 40);
 }
+
+#[test]
+#[ignore = "system: needs root, to mount a disk"]
+fn a_mounted_share_of_the_only_holder_is_not_a_second_copy() {
+    let [nas, lap] = sharing(["nas", "lap"]);
+    nas.fill("old/deep", 3);
+    let all = converge(&[&nas, &lap]);
+    lap.folder(&["exclude", "notes/old"]);
+    lap.sh("rm -r notes/old/deep");
+    let Some(_share) = Disk::network(&lap.path("old"), &nas.path("old")) else { return };
+    let done = free(&lap, "old");
+    assert_eq!(nas.files(), all, "{done:?}");
+    assert!(done.stdout.contains("no other member has confirmed"), "{done:?}");
+    assert_eq!(nas.sh("ls -A notes/old/deep").lines().count(), 3);
+}
+
+#[test]
+fn a_free_that_a_crash_has_interrupted_is_finished_by_the_next() {
+    let [nas, lap] = sharing(["nas", "lap"]);
+    nas.write("old/a", "text");
+    nas.write("new/a", "text");
+    let all = converge(&[&nas, &lap]);
+    lap.folder(&["exclude", "notes/old", "notes/new"]);
+    // That is the name of `a` during its last check.
+    let aside = ".kith-tmp-freed-af63dc4c8601ec8c";
+    lap.sh(&format!("cd notes/old; mv a {aside}; touch .kith-tmp-freeing-0000000000000001"));
+    lap.sh(&format!("cd notes/new; mv a {aside}; printf edit >{aside}"));
+    assert!(free(&lap, "old").stdout.contains("freed 4 B in 1 file"));
+    assert!(!lap.path("old").exists());
+    assert_refused(free(&lap, "new"), "1 file must stay");
+    assert_eq!((lap.read("new/a").as_deref(), nas.files()), (Some("edit"), all));
+}

@@ -53,8 +53,8 @@ impl Folders {
     ) {
         let workers = match task {
             DiskTask::List(_) => &self.ports.looks,
-            DiskTask::Remove(_) => &self.ports.writer,
-            DiskTask::Check(_) | DiskTask::Stock { .. } | DiskTask::Sweep(_) => &self.ports.long,
+            DiskTask::Untag(..) | DiskTask::Remove(_) => &self.ports.writer,
+            DiskTask::Check(..) | DiskTask::Stock { .. } | DiskTask::Sweep(_) => &self.ports.long,
         };
         let call = move |store: &FolderStore| store.browse(&folder, &task);
         workers.lane(folder.0).run(ctx, call, move |actor, result, ctx| {

@@ -31,9 +31,15 @@ impl FolderStore {
         let site = self.site_or_error(id)?;
         Ok(match task {
             DiskTask::List(query) => DiskResult::List(published(&site, query)?),
-            DiskTask::Check(files) => DiskResult::Check(freeing::check(&open_root(&site)?, files)?),
-            DiskTask::Stock { path, after } => {
-                DiskResult::Stock(freeing::stock(&open_root(&site)?, path, after)?)
+            DiskTask::Check(files, tag) => {
+                DiskResult::Check(freeing::check(&open_root(&site)?, files, *tag)?)
+            }
+            DiskTask::Stock { path, after, tag } => {
+                DiskResult::Stock(freeing::stock(&open_root(&site)?, path, after, *tag)?)
+            }
+            DiskTask::Untag(paths, tag) => {
+                freeing::untag(&open_root(&site)?, paths, *tag)?;
+                DiskResult::Untag
             }
             DiskTask::Remove(files) => DiskResult::Remove(freeing::remove(&site, files)?),
             DiskTask::Sweep(path) => DiskResult::Sweep(freeing::sweep(&site, path)?),

@@ -1,5 +1,6 @@
 //! Removes the local files of excluded paths, and confirms to members that files are on this disk.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::ops::ControlFlow;
 
@@ -12,10 +13,10 @@ use super::root::{Place, Root};
 use super::site::{Site, locked};
 use super::stamp::{is_as_it_was, stamp};
 use super::walk::Walk;
-use crate::folders::browsing::{COPIES_MAX, Candidate, Kept, NamedKind, Stock, WhyKept};
+use crate::folders::browsing::{COPIES_MAX, Candidate, Kept, NamedKind, Stock, Tag, WhyKept};
 use crate::folders::entry::Kind;
 use crate::folders::filter::{TEMPORARY_PREFIX, is_rules_file};
-use crate::folders::index::Stamp;
+use crate::folders::index::{FolderPath, Stamp, fnv1a};
 use crate::os::{Meta, unless_gone};
 use crate::pieces::names::real;
 use crate::store::pieces::place::split;
@@ -24,6 +25,41 @@ use crate::store::pieces::place::split;
 const BATCH_BYTES: u64 = 256 << 20;
 /// A batch ends after this many bytes of paths and link targets, so that it fits into a frame.
 const NAMES_BYTES: usize = 24 << 10;
+
+fn tag_prefix() -> String {
+    format!("{TEMPORARY_PREFIX}freeing-")
+}
+
+fn tag_name(Tag(number): Tag) -> Vec<u8> {
+    format!("{}{number:016x}", tag_prefix()).into_bytes()
+}
+
+fn has_tag(place: &Place, tag: Tag) -> io::Result<bool> {
+    Ok(unless_gone(place.dir.stat(&tag_name(tag)))?.is_some())
+}
+
+/// Removes the tag from the directories of these files.
+pub(super) fn untag(root: &Root, paths: &[FolderPath], tag: Tag) -> io::Result<()> {
+    for above in BTreeSet::from_iter(paths.iter().map(|path| split(path).0)) {
+        unless_gone(root.place(above).and_then(|place| place.dir.remove_file(&tag_name(tag))))?;
+    }
+    Ok(())
+}
+
+/// The name of a file during its last check.
+fn aside_name(path: &str) -> Vec<u8> {
+    format!("{TEMPORARY_PREFIX}freed-{:016x}", fnv1a(split(path).1.bytes())).into_bytes()
+}
+
+/// Gives a file its name back, if a crash or an error has left it aside.
+fn recover(root: &Root, path: &str) -> io::Result<()> {
+    let Some(place) = unless_gone(root.place(split(path).0))? else { return Ok(()) };
+    let aside = aside_name(path);
+    let Some(meta) = unless_gone(place.dir.stat(&aside))? else { return Ok(()) };
+    // Another command may be freeing it right now.
+    let _applying = locked(&root.site.applying);
+    unless_gone(surface((&place.dir, &aside, &meta), &place, path)).map(drop)
+}
 
 /// The stamp of a file if it has this content, and no database log that would change it.
 fn compare(place: &Place, name: &[u8], meta: &Meta, kind: &Kind) -> io::Result<Option<Stamp>> {
@@ -35,11 +71,14 @@ fn compare(place: &Place, name: &[u8], meta: &Meta, kind: &Kind) -> io::Result<O
 }
 
 /// Whether each file is on the disk itself, and not only in the index or in memory.
-pub(super) fn check(root: &Root, files: &[NamedKind]) -> io::Result<Vec<bool>> {
+pub(super) fn check(root: &Root, files: &[NamedKind], tag: Tag) -> io::Result<Vec<bool>> {
     let is_synced = files.is_empty() || root.top.dir.sync_file_system()?;
     let check = |(path, kind): &NamedKind| {
         let Some((place, meta)) = root.locate(path)? else { return Ok(false) };
         let name = real(split(path).1);
+        if has_tag(&place, tag)? {
+            return Err(io::Error::other("the member that frees it uses this same directory"));
+        }
         let file = meta.is_file().then(|| place.dir.open_file(&name)).transpose()?;
         if !is_synced || place.submounted {
             file.iter().try_for_each(|file| file.sync_read_only())?;
@@ -60,7 +99,7 @@ pub(super) fn check(root: &Root, files: &[NamedKind]) -> io::Result<Vec<bool>> {
 
 /// The next files that were synced at and below an excluded path. Rule files stay, because they
 /// keep other files private.
-pub(super) fn stock(root: &Root, top: &str, after: &str) -> io::Result<Stock> {
+pub(super) fn stock(root: &Root, top: &str, after: &str, tag: Tag) -> io::Result<Stock> {
     let site = root.site;
     let mut stock = Stock::default();
     let (mut parked, mut bytes, mut names_bytes) = (Vec::new(), 0, 0);
@@ -78,26 +117,36 @@ pub(super) fn stock(root: &Root, top: &str, after: &str) -> io::Result<Stock> {
     });
     visited.map_err(io::Error::other)?;
     for (path, kind) in parked {
-        let found = root.locate(&path).and_then(|found| {
-            let found = found.filter(|(_, meta)| !meta.is_dir());
-            let name = real(split(&path).1);
-            found.map(|(place, meta)| compare(&place, &name, &meta, &kind)).transpose()
-        });
-        match found {
+        // Members must learn nothing about files that are still synced.
+        if !root.conditions.filter.selection.excludes(&path) {
+            continue;
+        }
+        match examine(root, &path, &kind, tag) {
             Ok(None) => {}
-            // Members must learn nothing about files that are still synced, or ignored by now.
-            Ok(_) if !root.conditions.filter.selection.excludes(&path) => {}
-            Ok(_) if root.conditions.filter.rules_out(&path, false) => {
-                stock.kept.add(&path, kind.bytes(), WhyKept::Ignored)
-            }
-            Ok(Some(Some(stamp))) => {
-                stock.candidates.push(Candidate { path: path.into(), kind, stamp })
-            }
-            Ok(Some(None)) => stock.kept.add(&path, kind.bytes(), WhyKept::Changed),
-            Err(error) => stock.kept.add(&path, kind.bytes(), WhyKept::Failed(error.to_string())),
+            Ok(Some(stamp)) => stock.candidates.push(Candidate { path: path.into(), kind, stamp }),
+            Err(why) => stock.kept.add(&path, kind.bytes(), why),
         }
     }
     Ok(stock)
+}
+
+/// Tags a file that is as it was last synced, and returns its stamp; none if it is gone.
+fn examine(root: &Root, path: &str, kind: &Kind, tag: Tag) -> Result<Option<Stamp>, WhyKept> {
+    let found = recover(root, path).and_then(|()| root.locate(path)).map_err(failed)?;
+    let Some((place, meta)) = found.filter(|(_, meta)| !meta.is_dir()) else { return Ok(None) };
+    if root.conditions.filter.rules_out(path, false) {
+        return Err(WhyKept::Ignored);
+    }
+    let stamp = compare(&place, &real(split(path).1), &meta, kind).map_err(failed)?;
+    let stamp = stamp.ok_or(WhyKept::Changed)?;
+    if !has_tag(&place, tag).map_err(failed)? {
+        place.dir.create_file(&tag_name(tag)).map_err(failed)?;
+    }
+    Ok(Some(stamp))
+}
+
+fn failed(error: io::Error) -> WhyKept {
+    WhyKept::Failed(error.to_string())
 }
 
 /// Removes files. Returns for each why it stays.
@@ -113,8 +162,7 @@ pub(super) fn remove(site: &Site, files: &[Candidate]) -> io::Result<Vec<Option<
     site.secure_exclusions()?;
     let (root, programs) = (open_root(site)?, Programs::default());
     let remove = |file| remove_one(&root, &programs, file);
-    let failed = |error: io::Error| Some(WhyKept::Failed(error.to_string()));
-    Ok(files.iter().map(|file| remove(file).unwrap_or_else(failed)).collect())
+    Ok(files.iter().map(|file| remove(file).unwrap_or_else(|error| Some(failed(error)))).collect())
 }
 
 fn remove_one(root: &Root, programs: &Programs, file: &Candidate) -> io::Result<Option<WhyKept>> {
@@ -133,7 +181,7 @@ fn remove_one(root: &Root, programs: &Programs, file: &Candidate) -> io::Result<
         return Ok(Some(WhyKept::Changed));
     }
     // What a program saves from now on stays under the name.
-    let aside = format!("{TEMPORARY_PREFIX}freed-{:016x}", file.stamp.0).into_bytes();
+    let aside = aside_name(path);
     dir.rename(&name, dir, &aside)?;
     root.unlist(&place, &name);
     let is_unchanged = dir.stat(&aside).is_ok_and(|moved| {
@@ -149,6 +197,20 @@ fn remove_one(root: &Root, programs: &Programs, file: &Candidate) -> io::Result<
     removed
 }
 
+/// Removes a directory that has nothing but the tags that a crash has left.
+fn remove_if_empty(root: &Root, path: &str) -> io::Result<bool> {
+    let (above, name) = split(path);
+    let (above, name) = (root.place(above)?, real(name));
+    {
+        let dir = above.dir.child(&name)?;
+        let names = dir.list()?;
+        if names.iter().all(|name| name.starts_with(tag_prefix().as_bytes())) {
+            names.iter().try_for_each(|name| dir.remove_file(name))?;
+        }
+    }
+    above.dir.remove_dir(&name)
+}
+
 /// Removes the empty directories at and below an excluded path. Returns the files that were never synced.
 pub(super) fn sweep(site: &Site, top: &str) -> io::Result<Kept> {
     let root = open_root(site)?;
@@ -159,8 +221,7 @@ pub(super) fn sweep(site: &Site, top: &str) -> io::Result<Kept> {
             return Ok(());
         }
         if meta.is_dir() && !meta.mounted {
-            let (above, name) = split(path);
-            return unless_gone(root.place(above)?.dir.remove_dir(&real(name))).map(drop);
+            return unless_gone(remove_if_empty(&root, path)).map(drop);
         }
         let parked = site.tables().parked(&site.id, path).map_err(io::Error::other)?;
         if !meta.is_dir()

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::poll::{Poll, obstacle};
-use super::{DiskResult, DiskTask, Question, Reply, Silence, Silent, Step};
+use super::{DiskResult, DiskTask, Question, Reply, Silence, Silent, Step, Tag};
 use crate::folders::entry::Kind;
 use crate::folders::event::Effect;
 use crate::folders::folder::Folder;
@@ -127,13 +127,22 @@ pub(super) struct Freeing {
     next: Option<FolderPath>,
     /// The files of this batch, each with the members that have confirmed it.
     batch: Vec<(Candidate, Vec<NodeId>)>,
+    tag: Tag,
     report: FreeReport,
 }
 
 impl Freeing {
     pub fn new(folder: FolderId, path: FolderPath) -> Freeing {
         let (next, report) = (Some(FolderPath::default()), FreeReport::default());
-        Freeing { folder, path, stage: Stage::Ready, next, batch: Vec::new(), report }
+        Freeing {
+            folder,
+            path,
+            stage: Stage::Ready,
+            next,
+            batch: Vec::new(),
+            tag: Tag::default(),
+            report,
+        }
     }
 
     pub fn covers(&self, folder: &FolderId, path: &str) -> bool {
@@ -166,6 +175,12 @@ impl Freeing {
         step.out.push(Effect::AskDisk { folder: self.folder, number, task });
     }
 
+    fn untag(&self, step: &mut Step) {
+        let paths = self.batch.iter().map(|(file, _)| file.path.clone()).collect();
+        let task = DiskTask::Untag(paths, self.tag);
+        step.out.push(Effect::AskDisk { folder: self.folder, number: self.tag.0, task });
+    }
+
     pub fn disk_answered(&mut self, result: Result<DiskResult, String>, around: &Surroundings) {
         self.stage = Stage::Ready;
         match result {
@@ -178,7 +193,7 @@ impl Freeing {
                     candidates.iter().map(|one| (Text::first_of(&one.path), one.kind.clone()));
                 let question = Question::Copies(List::first_of(files));
                 let poll = Poll::new(folder.key, self.members(folder), question, around.now);
-                self.stage = Stage::Asking(poll);
+                self.stage = Stage::Asking(poll.numbered(self.tag.0));
                 self.batch = candidates.into_iter().map(|one| (one, Vec::new())).collect();
             }
             Ok(DiskResult::Remove(results)) => {
@@ -199,7 +214,9 @@ impl Freeing {
                 self.report.kept.extend(kept);
                 self.stage = Stage::Ended;
             }
-            Ok(DiskResult::List(_) | DiskResult::Check(_)) => unreachable!("it has no such task"),
+            Ok(DiskResult::List(_) | DiskResult::Check(_) | DiskResult::Untag) => {
+                unreachable!("it awaits no such task")
+            }
             Err(why) => self.stop(&why),
         }
     }
@@ -217,7 +234,11 @@ impl Freeing {
                 },
             }
         }
-        matches!(self.stage, Stage::Ended).then(|| std::mem::take(&mut self.report))
+        let has_ended = matches!(self.stage, Stage::Ended);
+        if has_ended && !self.batch.is_empty() {
+            self.untag(step);
+        }
+        has_ended.then(|| std::mem::take(&mut self.report))
     }
 
     fn go_on(&mut self, folder: &Folder, step: &mut Step) {
@@ -238,6 +259,7 @@ impl Freeing {
                     }
                 }
             }
+            self.untag(step);
             for (file, _) in self.batch.extract_if(.., |(_, holders)| holders.is_empty()) {
                 self.report.kept.add(&file.path, file.kind.bytes(), WhyKept::Unconfirmed);
             }
@@ -254,6 +276,7 @@ impl Freeing {
         if self.members(folder).is_empty() {
             return self.stop(ALONE);
         }
-        self.ask_disk(DiskTask::Stock { path, after }, step);
+        self.tag = Tag(step.number());
+        self.ask_disk(DiskTask::Stock { path, after, tag: self.tag }, step);
     }
 }

@@ -53,6 +53,11 @@ const LINK_HELD_FOR: Duration = Duration::from_secs(10);
 /// A path, and what should be there.
 pub type NamedKind = (Text<PATH_BYTES_MAX>, Kind);
 
+/// The number of a [`Question::Copies`]. While it is open, an empty file with this number is in
+/// the directories of its files. A member that sees it has the same directory, through a mount.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Tag(pub u64);
+
 /// What a member is asked.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Question {
@@ -148,15 +153,20 @@ pub enum BrowseError {
 pub enum DiskTask {
     /// List the published files, for a member.
     List(ListQuery),
-    /// Hash these files, and make sure that they survive a loss of power.
-    Check(Vec<NamedKind>),
+    /// Hash these files, and make sure that they survive a loss of power. A file beside the tag
+    /// is the asker's own, and no copy of it.
+    Check(Vec<NamedKind>, Tag),
     /// Hash the next files that were synced at or below a path, until it was excluded.
     Stock {
         /// The excluded path.
         path: FolderPath,
         /// The last path of the previous task.
         after: FolderPath,
+        /// It is put beside each file that may go.
+        tag: Tag,
     },
+    /// Remove the tag that is beside these files.
+    Untag(Vec<FolderPath>, Tag),
     /// Remove these files, unless they have changed or are synced again.
     Remove(Vec<Candidate>),
     /// Remove the empty directories at and below an excluded path.
@@ -172,6 +182,8 @@ pub enum DiskResult {
     Check(Vec<bool>),
     /// The files.
     Stock(Stock),
+    /// The tag is gone.
+    Untag,
     /// For each file, why it stays; none if it is removed.
     Remove(Vec<Option<WhyKept>>),
     /// The files that stay because they were never synced.

@@ -73,6 +73,10 @@ impl Poll {
         }
     }
 
+    pub fn numbered(self, number: u64) -> Poll {
+        Poll { number: Some(number), ..self }
+    }
+
     pub fn is(&self, number: u64) -> bool {
         self.number == Some(number)
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::listing::Coverage;
-use super::{DiskResult, DiskTask, NamedKind, Question, Reply};
+use super::{DiskResult, DiskTask, NamedKind, Question, Reply, Tag};
 use crate::folders::event::Effect;
 use crate::folders::frame::FolderFrame;
 use crate::folders::index::FolderPath;
@@ -78,7 +78,7 @@ impl Serving {
                     .files
                     .retain(|(_, file)| check_path(&file.0).is_ok() && folder.has_synced(file));
                 held.extend(asked.files.iter().map(|(_, file)| file.clone()));
-                DiskTask::Check(held.clone())
+                DiskTask::Check(held.clone(), Tag(number))
             }
         };
         let number = rng.below(u64::MAX);

@@ -25,11 +25,14 @@ impl Store {
                 }
                 DiskResult::List(lister.finish())
             }
-            DiskTask::Check(files) => DiskResult::Check(Vec::from_iter(files.iter().map(|file| {
-                !filter.ignores(&file.0, false)
-                    && self.tree.kind(&file.0).is_some_and(|kind| kind.is_like(&file.1))
-            }))),
-            DiskTask::Stock { path, after } => DiskResult::Stock(self.stock(path, after)),
+            DiskTask::Check(files, _) => {
+                DiskResult::Check(Vec::from_iter(files.iter().map(|file| {
+                    !filter.ignores(&file.0, false)
+                        && self.tree.kind(&file.0).is_some_and(|kind| kind.is_like(&file.1))
+                })))
+            }
+            DiskTask::Untag(..) => DiskResult::Untag,
+            DiskTask::Stock { path, after, .. } => DiskResult::Stock(self.stock(path, after)),
             DiskTask::Remove(files) => {
                 DiskResult::Remove(Vec::from_iter(files.iter().map(|file| {
                     let path = &*file.path;
