@@ -125,6 +125,76 @@ fn deleting_or_renaming_on_a_device_on_demand_touches_only_what_it_has() {
 }
 
 #[test]
+fn included_files_stay_synced_when_the_exclusion_around_them_is_renamed() {
+    let [nas, mut lap] = sharing(["nas", "lap"]);
+    lap.write("all/old/trip/tram", "shared");
+    sync(&[&lap, &nas]);
+    lap.folder(&["exclude", "notes/all/old"]);
+    lap.folder(&["include", "notes/all/old/trip"]);
+    lap.folder(&["exclude", "notes/all/old/trip/diary"]);
+    lap.write("all/old/secret", "private");
+    lap.write("all/old/trip/diary", "private, too");
+    sync(&[&lap, &nas]);
+    lap.sh("mv notes/all/old notes/all/2023");
+    sync(&[&lap, &nas]);
+    assert_eq!(names(&nas.files()), ["all/2023/trip/tram"]);
+    lap.crash();
+    lap.sh("mv notes/all notes/years");
+    lap.start();
+    sync(&[&lap, &nas]);
+    assert_eq!(names(&nas.files()), ["years/2023/trip/tram"]);
+}
+
+#[test]
+fn a_file_that_is_moved_into_an_excluded_path_is_reported_and_not_freed() {
+    let [nas, lap] = sharing(["nas", "lap"]);
+    nas.write("inbox/tram", "Lisbon");
+    lap.folder(&["exclude", "notes/old"]);
+    sync(&[&nas, &lap]);
+    lap.sh("mv notes/inbox notes/old");
+    lap.until("it is reported", |status| mentions(&status["notices"], "not synced: old/tram"));
+    sync(&[&lap, &nas]);
+    assert_refused(free(&lap, "old"), "1 file must stay");
+    assert_eq!(nas.folder(&["cat", "notes/inbox/tram", "--version", "1"]), "Lisbon");
+    lap.folder(&["include", "notes/old/tram"]);
+    nas.until_has("old/tram", "Lisbon");
+}
+
+#[test]
+fn files_that_are_there_before_a_folder_is_joined_on_demand_stay_and_are_synced() {
+    let [nas, lap] = running(["nas", "lap"]);
+    [&nas, &lap].iter().for_each(|machine| machine.write("a/copied", "same"));
+    nas.write("a/theirs", "remote");
+    nas.add(&[]);
+    lap.join(&nas, &["--on-demand"]);
+    sync(&[&lap, &nas]);
+    assert_eq!(names(&lap.files()), ["a/copied"]);
+    assert_eq!(names(&nas.files()), ["a/copied", "a/theirs"]);
+    nas.write_atomically("a/copied", "edited");
+    lap.until_has("a/copied", "edited");
+}
+
+#[test]
+fn a_paused_folder_frees_nothing_then_or_later_and_freeing_everything_raises_no_alert() {
+    let [nas, lap] = sharing(["nas", "lap"]);
+    nas.fill("a", 120);
+    let all = converge(&[&nas, &lap]);
+    lap.folder(&["pause", "notes"]);
+    assert_refused(free(&lap, "a"), "paused");
+    lap.folder(&["resume", "notes"]);
+    sync(&[&lap, &nas]);
+    assert_eq!(lap.files(), all);
+    assert_eq!(free(&lap, "a").code, Some(0));
+    sync(&[&lap, &nas]);
+    for machine in [&lap, &nas] {
+        machine.folder(&["pause", "notes"]);
+        let status = machine.status();
+        assert!(list(&status["alerts"]).is_empty() && list(&status["holds"]).is_empty());
+    }
+    assert_eq!((lap.files().len(), nas.files()), (0, all));
+}
+
+#[test]
 fn a_member_that_renames_an_included_directory_raises_no_alert() {
     let [nas, lap] = on_demand(["nas", "lap"], &[]);
     nas.fill("trip", 60);

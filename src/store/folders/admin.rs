@@ -22,7 +22,7 @@ use crate::store::database::{DbError, encode};
 use crate::store::unix_ms;
 
 /// Maximum number of excluded and included paths of a folder.
-const EXCLUDED_MAX: usize = 4_096;
+pub(super) const EXCLUDED_MAX: usize = 4_096;
 
 /// Why a request about a folder is refused. Nothing has changed.
 #[derive(Debug, thiserror::Error)]
@@ -364,12 +364,7 @@ impl FolderStore {
         id: &FolderId,
         change: impl FnOnce(&mut Options),
     ) -> Result<(), AddError> {
-        let site = self.existing(id)?;
-        let mut options = self.options(id);
-        change(&mut options);
-        site.tables().put_items(id, &options.items())?;
-        *locked(&site.options) = options;
-        Ok(())
+        Ok(self.existing(id)?.change_options(change)?)
     }
 
     /// What a folder ignores besides its rules. This does not block.
@@ -420,7 +415,7 @@ impl FolderStore {
         if selection.len() > EXCLUDED_MAX {
             return Err(AddError::TooManyExcluded);
         }
-        self.set_options(id, |options| options.selection = selection)?;
+        self.set_options(id, |options| options.selection.include(path))?;
         Ok(site.follow_inclusion(path)?)
     }
 }

@@ -83,6 +83,8 @@ pub(super) struct Site {
     /// The calls on its disk.
     pub activity: Arc<Activity>,
     pub options: Mutex<Options>,
+    /// Held while they are saved, for which their readers must not wait.
+    saving_options: Mutex<()>,
     pub guard: Mutex<Guard>,
     /// The device of the root, and what it can do. Finding that out may write to it.
     pub abilities: Mutex<Option<(u64, Abilities)>>,
@@ -150,6 +152,7 @@ impl Site {
             folder,
             activity: Arc::default(),
             options: Mutex::new(Options::load(tables, &id)?),
+            saving_options: Mutex::default(),
             ignoring: Mutex::new(guard.privacy.ignoring),
             guard: Mutex::new(guard),
             abilities: Mutex::default(),
@@ -172,6 +175,16 @@ impl Site {
 
     pub fn tables(&self) -> &Tables {
         &self.shared.tables
+    }
+
+    /// Changes the options. Nothing changes unless they are saved.
+    pub fn change_options(&self, change: impl FnOnce(&mut Options)) -> Result<(), DbError> {
+        let _saving = locked(&self.saving_options);
+        let mut options = locked(&self.options).clone();
+        change(&mut options);
+        self.tables().put_items(&self.id, &options.items())?;
+        *locked(&self.options) = options;
+        Ok(())
     }
 
     /// For how many milliseconds daemons have run with this folder. Setting the clock does not change this.

@@ -96,6 +96,20 @@ impl Selection {
         }
     }
 
+    /// The rules that keep included paths synced when an exclusion above them is renamed.
+    pub fn renamed(&self, from: &str, to: &str) -> Selection {
+        let mut rules = Selection::default();
+        let new = |old: &String| format!("{to}{}", &old[from.len()..]);
+        for old in self.excluded.get(from).into_iter().chain(paths_below(&self.excluded, from)) {
+            if self.leads_to_included(old) && !self.excludes(&new(old)) {
+                rules.excluded.insert(new(old));
+                let included = paths_below(&self.included, old).map(new);
+                rules.included.extend(included.filter(|path| !self.excludes(path)));
+            }
+        }
+        rules
+    }
+
     /// This selection without some private paths, which no rule includes.
     pub fn without(&self, private: &BTreeSet<String>) -> Selection {
         let included = self.included.iter().filter(|path| !is_covered(path, private));
@@ -126,6 +140,16 @@ mod tests {
             assert!(selection.excludes(path), "{path}");
         }
         assert!(selection.without(&["a/b".into()].into()).excludes("a/b/x.txt"));
+    }
+
+    #[test]
+    fn a_rename_includes_nothing_that_is_excluded_under_the_new_name() {
+        let mut selection = Selection::default();
+        ["a/b", "a/c", "private", "z/b/x"].into_iter().for_each(|path| selection.exclude(path));
+        ["a/b/x", "a/b/y"].into_iter().for_each(|path| selection.include(path));
+        let Selection { excluded, included, .. } = selection.renamed("a", "z");
+        assert_eq!((excluded, included), (["z/b".into()].into(), ["z/b/y".into()].into()));
+        assert!(selection.renamed("a", "private/a").is_empty());
     }
 
     proptest! {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::super::admin::EXCLUDED_MAX;
 use super::super::site::{Site, locked};
 use super::Guard;
 use super::marking::entry_mark;
@@ -116,10 +117,31 @@ impl Site {
         }
         guard.privacy_changed();
         guard.privacy.files.follow_rename(&old, path);
+        self.include_moved(guard, &old, path);
         self.withhold_moved(guard, &old, path);
         if known.is_entry() {
             guard.privacy.marks.insert(path, known);
             self.mark(guard, path);
+        }
+    }
+
+    /// Repeats the rules around included paths under a new name. If those paths were withheld with
+    /// the rest, the members would delete them.
+    fn include_moved(&self, guard: &Guard, from: &str, to: &str) {
+        if !locked(&self.options).selection.leads_to_included(from) {
+            return;
+        }
+        let selection = locked(&self.options).selection.clone();
+        let rules = selection.without(&guard.saved.withheld).renamed(from, to);
+        if rules.is_empty() || selection.len() + rules.len() > EXCLUDED_MAX {
+            return;
+        }
+        let saved = self.change_options(|options| {
+            rules.excluded.iter().for_each(|path| options.selection.exclude(path));
+            options.selection.included.extend(rules.included);
+        });
+        if let Err(error) = saved {
+            log::warn!("all of {} stays private: {error}", self.path(to).display());
         }
     }
 
