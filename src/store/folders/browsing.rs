@@ -4,6 +4,7 @@ use std::io;
 
 use super::FolderStore;
 use super::freeing;
+use super::listers::Source;
 use super::root::Root;
 use super::site::{Site, locked};
 use super::stamp::stamp;
@@ -93,25 +94,43 @@ fn visit(site: &Site, path: &str, mut visit: impl FnMut(&str, Row)) -> io::Resul
 /// The page for a member. It has nothing that is private, held or ignored.
 fn published(site: &Site, query: &ListQuery) -> io::Result<Page> {
     let conditions = locked(&site.guard).conditions();
-    let mut lister = Lister::new(query);
-    visit(site, &query.path, |path, Row { entry, stray, .. }| {
-        let shape = Shape::from(&entry.kind);
-        if entry.kind.is_live()
-            && stray.is_none()
-            && !conditions.filter.ignores(path, shape == Shape::Directory)
-        {
-            lister.add(path, shape, entry.kind.bytes(), entry.modified_ns);
-        }
-    })?;
-    Ok(lister.finish())
+    let source = Source { folder: site.id, epoch: conditions.epoch, is_published: true };
+    site.shared.listers.page(source, query, |lister| {
+        visit(site, &query.path, |path, Row { entry, stray, .. }| {
+            let shape = Shape::from(&entry.kind);
+            if entry.kind.is_live()
+                && stray.is_none()
+                && !conditions.filter.ignores(path, shape == Shape::Directory)
+            {
+                lister.add(path, shape, entry.kind.bytes(), entry.modified_ns);
+            }
+        })
+    })
 }
 
-/// The page of this device. The items of a directory are as they are on the disk, and so is all
-/// that is excluded. The index supplies the rest.
+/// The page of this device.
 fn local(root: &Root, query: &ListQuery) -> io::Result<Page> {
+    let site = root.site;
+    let source = Source { folder: site.id, epoch: root.conditions.epoch, is_published: false };
+    let mut page =
+        site.shared.listers.page(source, query, |lister| add_local(root, query, lister))?;
+    let mut items = page.items.into_vec();
+    for item in items.iter_mut().filter(|item| item.shape == Shape::File(None)) {
+        if let Some(row) = site.tables().row(&site.id, &item.path).map_err(io::Error::other)?
+            && root.locate(&item.path)?.is_some_and(|(_, meta)| row.stamp == Some(stamp(&meta)))
+        {
+            item.shape = Shape::File(row.kind().content().map(|content| content.hash));
+        }
+    }
+    page.items = List::first_of(items);
+    Ok(page)
+}
+
+/// The items of a directory are as they are on the disk, and so is all that is excluded. The index
+/// supplies the rest.
+fn add_local(root: &Root, query: &ListQuery, lister: &mut Lister) -> io::Result<()> {
     let (site, filter, top) = (root.site, &root.conditions.filter, &*query.path);
     let is_near = |path: &str| query.search.is_empty() && (path == top || split(path).0 == top);
-    let mut lister = Lister::new(query);
     visit(site, top, |path, row| {
         if row.kind().is_live() && !is_near(path) && !filter.selection.excludes(path) {
             let modified_ns = row.stray.as_ref().map_or(row.entry.modified_ns, |s| s.modified_ns);
@@ -143,15 +162,5 @@ fn local(root: &Root, query: &ListQuery) -> io::Result<Page> {
             })?;
         }
     }
-    let mut page = lister.finish();
-    let mut items = page.items.into_vec();
-    for item in items.iter_mut().filter(|item| item.shape == Shape::File(None)) {
-        if let Some(row) = site.tables().row(&site.id, &item.path).map_err(io::Error::other)?
-            && root.locate(&item.path)?.is_some_and(|(_, meta)| row.stamp == Some(stamp(&meta)))
-        {
-            item.shape = Shape::File(row.kind().content().map(|content| content.hash));
-        }
-    }
-    page.items = List::first_of(items);
-    Ok(page)
+    Ok(())
 }

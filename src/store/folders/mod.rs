@@ -28,6 +28,7 @@ mod guard;
 mod hash;
 mod history;
 mod leftovers;
+mod listers;
 mod mapped;
 mod offers;
 mod partial;
@@ -134,6 +135,7 @@ impl FolderStore {
             watcher: Watcher::default(),
             faults,
             private,
+            listers: Default::default(),
             mapped: Default::default(),
             me: Default::default(),
         });

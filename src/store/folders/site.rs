@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::applier::Unfinished;
 use super::guard::{Guard, resolved};
 use super::history::{History, HistoryState};
+use super::listers::Listers;
 use super::mapped::MappedFiles;
 use super::partial::Partials;
 use super::root::Abilities;
@@ -66,6 +67,7 @@ pub(super) struct Shared {
     pub faults: Faults,
     /// kith's own state and configuration, which no folder may sync.
     pub private: Vec<PathBuf>,
+    pub listers: Listers,
     pub mapped: MappedFiles,
     /// This node. While it is unknown, no file counts as another node's.
     pub me: OnceLock<NodeId>,

@@ -76,6 +76,10 @@ impl ListQuery {
         key(self.rank(item.shape, &item.extent), &item.path)
     }
 
+    fn start(&self) -> Option<Key> {
+        self.after.as_ref().map(|after| key(after.rank, &after.path))
+    }
+
     fn limit(&self) -> usize {
         usize::from(self.limit).clamp(1, ITEMS_MAX)
     }
@@ -189,24 +193,33 @@ pub struct Page {
 }
 
 /// Makes a page from all paths of a device, in any order.
-pub struct Lister<'a> {
-    query: &'a ListQuery,
+#[derive(Debug)]
+pub struct Lister {
+    query: ListQuery,
     search: String,
     after: Option<Key>,
-    /// The first items, and one more.
+    /// The first items.
     items: BTreeMap<Key, Item>,
+    /// Maximum number of those.
+    capacity: usize,
     /// The directory of the last path, and the keys of the items that contain it.
     last: Option<(String, Vec<Key>)>,
     page: Page,
 }
 
-impl<'a> Lister<'a> {
+impl Lister {
     /// An empty page.
-    pub fn new(query: &'a ListQuery) -> Lister<'a> {
+    pub fn new(query: &ListQuery) -> Lister {
+        Lister::with_capacity(query, query.limit())
+    }
+
+    /// The same, with room for the items of later pages.
+    pub fn with_capacity(query: &ListQuery, capacity: usize) -> Lister {
         Lister {
-            query,
+            query: query.clone(),
+            capacity,
             search: folded(&query.search),
-            after: query.after.as_ref().map(|after| key(after.rank, &after.path)),
+            after: query.start(),
             items: BTreeMap::new(),
             last: None,
             page: Page::default(),
@@ -238,8 +251,8 @@ impl<'a> Lister<'a> {
             let items = way.filter(|above| above.len() > top.len() && self.is_item(above));
             (parent.to_owned(), items.map(|above| key(0, above)).collect())
         });
-        last.1.iter().for_each(|key| self.insert(key, Shape::Directory, extent));
         let is_item = !is_directory && (path == top || self.is_item(path));
+        last.1.iter().for_each(|key| self.insert(key, Shape::Directory, extent));
         if is_item {
             self.insert(&key(self.query.rank(shape, &extent), path), shape, extent);
         }
@@ -254,21 +267,36 @@ impl<'a> Lister<'a> {
             item.extent.add(extent);
         } else if self.after.as_ref().is_none_or(|after| key > after) {
             self.items.insert(key.clone(), Item { path: Text::first_of(&key.2), shape, extent });
-            if self.items.len() > self.query.limit() + 1 {
+            if self.items.len() > self.capacity {
                 self.items.pop_last();
+                self.page.more = true;
             }
         }
     }
 
+    /// Whether a query is for any page of the same list.
+    pub fn is_for(&self, query: &ListQuery) -> bool {
+        self.query == ListQuery { after: self.query.after.clone(), ..query.clone() }
+    }
+
+    /// Goes on to the page of such a query, unless it is an earlier one or beyond the capacity.
+    pub fn turned_to(mut self, query: &ListQuery) -> Option<Lister> {
+        let start = query.start().filter(|start| Some(start) >= self.after.as_ref())?;
+        self.items = self.items.split_off(&start);
+        self.items.remove(&start);
+        self.after = Some(start);
+        (!self.items.is_empty() || !self.page.more).then_some(self)
+    }
+
     /// The page.
-    pub fn finish(self) -> Page {
+    pub fn finish(&self) -> Page {
         let (count, mut bytes) = (self.items.len(), 0);
-        let items = self.items.into_values().take(self.query.limit()).take_while(|item| {
+        let items = self.items.values().take(self.query.limit()).take_while(|item| {
             bytes += item.path.len() + ITEM_BYTES;
             bytes <= PAGE_BYTES
         });
-        let items = List::first_of(items);
-        Page { more: items.len() < count, items, ..self.page }
+        let items = List::first_of(items.cloned());
+        Page { more: self.page.more || items.len() < count, items, ..self.page }
     }
 }
 
@@ -308,7 +336,7 @@ pub fn merge(
     others: Vec<(NodeId, Page)>,
     is_hidden: impl Fn(&Item) -> bool,
 ) -> Listing {
-    let after = Lister::new(query).after;
+    let after = query.start();
     let mut listing = Listing { here: own.total, ..Listing::default() };
     let mut items: BTreeMap<String, Listed> = BTreeMap::new();
     // Beyond this, the items of some device are unknown.
@@ -376,11 +404,14 @@ mod tests {
     use super::*;
 
     fn page<'a>(query: &ListQuery, files: impl IntoIterator<Item = (&'a str, u8)>) -> Page {
-        let mut lister = Lister::new(query);
+        filled(Lister::new(query), files).finish()
+    }
+
+    fn filled<'a>(mut lister: Lister, files: impl IntoIterator<Item = (&'a str, u8)>) -> Lister {
         for (path, bytes) in files {
             lister.add(path, Shape::File(Some([bytes; 32])), bytes.into(), bytes.into());
         }
-        lister.finish()
+        lister
     }
 
     fn query(path: &str, search: &str) -> ListQuery {
@@ -429,6 +460,29 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn one_pass_gives_the_pages_that_its_capacity_holds(
+            files in prop::collection::btree_map("([a-f]/)?[x-z]{1,3}", any::<u8>(), 1..40),
+            capacity in 3..12usize,
+        ) {
+            let files = || files.iter().map(|(path, bytes)| (path.as_str(), *bytes));
+            let all = page(&query("", ""), files()).items.into_vec();
+            let mut query = ListQuery { limit: 3, ..query("", "") };
+            let (mut found, mut passes, mut last) = (Vec::new(), 0, None::<Lister>);
+            loop {
+                let lister = last.and_then(|last| last.turned_to(&query)).unwrap_or_else(|| {
+                    passes += 1;
+                    filled(Lister::with_capacity(&query, capacity), files())
+                });
+                let Listing { items, next, .. } = merge(&query, lister.finish(), vec![], |_| false);
+                found.extend(items.into_iter().map(|one| one.item));
+                let Some(next) = next else { break };
+                (query.after, last) = (Some(next), Some(lister));
+            }
+            prop_assert_eq!(passes, all.len().div_ceil(capacity));
+            prop_assert_eq!(found, all);
+        }
+
         #[test]
         fn the_pages_of_several_devices_have_each_item_once(
             files in prop::collection::btree_map("([abAB]/)?[x-zX]{1,2}", (any::<u8>(), 1..8u8), 0..30),
