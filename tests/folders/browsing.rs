@@ -215,6 +215,17 @@ fn an_old_version_is_read_from_the_member_that_keeps_it() {
         assert_eq!(reader.folder(&["cat", "notes/plan"]), "second");
     }
     assert_refused(lap.try_folder(&["cat", "notes/plan", "--version", "2"]), "version 2");
+
+    let path = lap.path("plan").display().to_string();
+    let versions = lap.folder_json(&["versions", "notes/plan"]);
+    let old = list(&versions["versions"]).iter().find(|one| one["number"] == 1).expect("listed");
+    let new = &ls(&lap, &["notes/plan"])["entries"][0];
+    let (from, to) = (text(&old["content"]), text(&new["content"]));
+    let route = format!("/api/v1/folders/comparison?path={path}&from={from}&to={to}");
+    let compared =
+        control::get(&lap.node().state, &route).and_then(|mut body| body.read_to_string());
+    let compared = compared.expect("an answer");
+    assert!(compared.contains("-first") && compared.contains("+second"), "{compared}");
 }
 
 #[test]

@@ -124,6 +124,12 @@ test("text, SVG and old versions are shown as text, and run nothing", world.page
   await page.click('dialog li:has-text("Version 1") .view');
   await page.waitForSelector('.stage pre:has-text("first <b>draft</b>")');
   await inspect(visit, "old-version");
+  await page.keyboard.press("Escape");
+  await inspect(visit, "versions");
+  await page.click('dialog li:has-text("Version 1") .compare');
+  await page.waitForSelector(".diff");
+  assert.deepEqual(await page.locator(".diff [data-side]").allTextContents(), ["-first <b>draft</b>", "+second"]);
+  await inspect(visit, "compared");
 }));
 
 test("a directory is freed, and a holder that is gone is named", world.page({}, async (visit, t, five) => {

@@ -120,6 +120,16 @@ export function time(ms: number, now = Date.now()): string {
     : `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())} ${hours}`;
 }
 
+/** As `time`, but today and yesterday are named. */
+export function dayAndTime(ms: number, now = Date.now()): string {
+  const day = new Date(now);
+  for (const name of ["today", "yesterday"]) {
+    if (day.toDateString() === new Date(ms).toDateString()) return `${name} ${time(ms, ms)}`;
+    day.setDate(day.getDate() - 1);
+  }
+  return time(ms, now);
+}
+
 export const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
 export const count = (n: number, one: string, many = `${one}s`): string => `${n.toLocaleString("en")} ${n === 1 ? one : many}`;

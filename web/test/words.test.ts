@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { ago, clock, nameOf, rtt, size, span, stateName, visible, visibleLines } from "../src/words";
+import { ago, clock, dayAndTime, nameOf, rtt, size, span, stateName, visible, visibleLines } from "../src/words";
 
 describe("text of others", () => {
   it("that is plain is left alone", () => {
@@ -67,4 +67,10 @@ describe("numbers", () => {
   it("shows device states in everyday terms, and unknown ones as they are", () => {
     expect(["alive", "suspect", "failed", "left", "unreachable", "asleep"].map(stateName)).toEqual(["online", "not responding", "offline", "offline", "offline", "asleep"]);
   });
+});
+
+it("today and yesterday are named, also across a new year", () => {
+  const now = new Date(2027, 0, 1, 0, 5).getTime();
+  const times = [new Date(2027, 0, 1, 0, 1), new Date(2026, 11, 31, 14, 30), new Date(2026, 11, 30, 23, 59)];
+  expect(times.map((at) => dayAndTime(at.getTime(), now))).toEqual(["today 00:01:00", "yesterday 14:30:00", "2026-12-30 23:59:00"]);
 });

@@ -84,6 +84,12 @@ fn parse_content(text: &str) -> Option<Content> {
     Some(Content { hash, bytes: bytes.parse().ok()? }).filter(Content::is_valid)
 }
 
+/// The version that a request names.
+pub(super) fn named_content(text: &str) -> Result<Content, Failure> {
+    parse_content(text)
+        .ok_or_else(|| Failure::usage("invalid content", "copy it from a listing or a version"))
+}
+
 /// The media type of a file, if browsers only decode it. HTML, SVG, XML and PDF can run scripts.
 pub(super) fn media_type(path: &str) -> Option<&'static str> {
     Some(match &*path.rsplit_once('.')?.1.to_ascii_lowercase() {
@@ -109,7 +115,11 @@ pub(super) fn media_type(path: &str) -> Option<&'static str> {
     })
 }
 
-async fn find(context: &ApiContext, path: PathBuf, what: &str) -> Result<FoundPath, Failure> {
+pub(super) async fn find(
+    context: &ApiContext,
+    path: PathBuf,
+    what: &str,
+) -> Result<FoundPath, Failure> {
     let found = ask_patiently(context, "folders", &context.services.find_path, FindPath(path));
     found.await?.map_err(|why| Failure::refused(what, why))
 }
@@ -146,8 +156,7 @@ async fn folder_content(
             ));
         }
     }
-    let invalid = || Failure::usage("invalid content", "copy it from a listing or a version");
-    let wanted = query.content.as_deref().map(|text| parse_content(text).ok_or_else(invalid));
+    let wanted = query.content.as_deref().map(named_content);
     let found = find(&context, path, &what).await?;
     let content = match wanted.transpose()? {
         None => current(&context, &found, &what).await?,

@@ -1,5 +1,6 @@
 //! The routes and shapes of synced folders.
 
+pub(super) mod comparison;
 pub(super) mod conflicts;
 pub(super) mod content;
 pub(super) mod control;

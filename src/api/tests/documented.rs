@@ -99,6 +99,10 @@ fn example(path: &str) -> String {
         "/api/v1/folders/leftovers" | "/api/v1/folders/members" => {
             format!("{path}?folder=/srv/notes")
         }
+        "/api/v1/folders/comparison" => {
+            let large = format!("{}-2000000", "03".repeat(32));
+            format!("{path}?path=/srv/notes/todo.txt&from={large}&to={large}")
+        }
         "/api/v1/folders/files" | "/api/v1/folders/listing" => format!("{path}?folder=notes"),
         "/api/v1/folders/versions" | "/api/v1/folders/conflict" | "/api/v1/folders/content" => {
             format!("{path}?path=/srv/notes")

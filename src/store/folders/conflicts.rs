@@ -344,7 +344,8 @@ impl<'a> Pair<'a> {
     }
 }
 
-fn as_text(bytes: Vec<u8>) -> Result<String, NotText> {
+/// The text of a file, if it can be compared and merged.
+pub fn as_text(bytes: Vec<u8>) -> Result<String, NotText> {
     if bytes.contains(&0) {
         return Err(NotText::Binary);
     }

@@ -52,7 +52,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 pub use self::accept::{AcceptMode, Destination};
 pub use self::admin::{AddError, NewFolder};
 use self::applier::Applier;
-pub use self::conflicts::{Conflict, ConflictError, MergeArea, NotText, Resolution};
+pub use self::conflicts::{Conflict, ConflictError, MergeArea, NotText, Resolution, as_text};
 use self::history::History;
 pub use self::leftovers::{FoundFile, Leftovers, LostVersion, TrashedFile};
 pub use self::offers::{OFFERS_FILE, OffersFile};

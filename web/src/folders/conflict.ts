@@ -4,26 +4,14 @@ import { sheet } from "../dialog";
 import { alertBox, button, h, muted } from "../dom";
 import { failureOf } from "../failure";
 import { call, read } from "../operations";
-import type { ConflictSides, FoundFile, Keep } from "../shapes";
+import type { FoundFile, Keep } from "../shapes";
 import { said } from "../toast";
-import { size, time, visible, visibleLines } from "../words";
+import { size, time, visible } from "../words";
+import { difference, legend } from "./difference";
 
-/** Most lines of a difference that are shown. */
-const LINES_MAX = 2000;
-const KINDS: Record<string, string> = { "-": "current", "+": "copy" };
-
-function side(mark: string, name: string, file: FoundFile | null | undefined): HTMLElement {
+function side(mark: "-" | "+", name: string, file: FoundFile | null | undefined): HTMLElement {
   const about = file ? `${time(file.modified_ms)}${file.by ? ` by ${visible(file.by)}` : ""} · ${size(file.bytes)}` : "deleted";
-  return h("p", { "data-side": KINDS[mark] }, `${mark} ${name}: ${about}`);
-}
-
-function difference({ diff, not_text: why }: ConflictSides): HTMLElement[] {
-  if (typeof diff !== "string") return [muted(`Cannot show the difference: ${visible(why, 200)}.`)];
-  if (!diff) return [muted("Both files have the same content.")];
-  const lines = diff.split(/\r?\n/).slice(0, -1);
-  const shown = lines.slice(0, LINES_MAX).map((line) => h("div", { "data-side": KINDS[line.charAt(0)] }, visibleLines(line)));
-  const box = h("div", { class: "diff", tabindex: 0, role: "group", "aria-label": "Difference" }, ...shown);
-  return lines.length > LINES_MAX ? [box, muted(`The first ${LINES_MAX} of ${lines.length} lines are shown.`)] : [box];
+  return legend(mark, `${name}: ${about}`);
 }
 
 /** `copy` is the absolute path of the conflict copy. */

@@ -5,9 +5,11 @@ import { browseButton } from "../browse";
 import { field, formDialog, sheet, textIn } from "../dialog";
 import { button, h, muted } from "../dom";
 import { failureOf } from "../failure";
+import { read } from "../operations";
 import type { AskRestore, Folder, FolderChange, FolderLog, FolderVersions, PathVersion, Restored } from "../shapes";
 import { said } from "../toast";
 import { size, time, visible } from "../words";
+import { difference, legend } from "./difference";
 import { openPreview } from "./preview";
 import { localInput, pathIn, restoreLine, unaskedLine, versionLine } from "./words";
 
@@ -42,6 +44,19 @@ function saveCopy(folder: Folder, { path, number }: PathVersion): void {
     if (failures[0]) throw new Refused({ code: "refused", what: "cannot save the copy", why: failures[0].why, try: "" });
     said(`Saved a copy of ${visible(path, PATH_MAX)} in ${visible(to, PATH_MAX)}`);
   }, "save copy");
+}
+
+/** Shows what has changed since an old version. The current one may be on another device. */
+function compare(path: string, version: PathVersion): void {
+  const result = h("div", { class: "result" });
+  sheet(`Compare ${visible(version.path, PATH_MAX)}`, result).classList.add("wide");
+  void show(result, null, async () => {
+    const { entries } = await read("folders/listing", { folder: path });
+    const to = entries.find(({ relative }) => relative === version.path)?.content;
+    if (!to) return [muted("The current file is not synced, so it cannot be compared.")];
+    const found = await read("folders/comparison", { path, from: version.content ?? "", to });
+    return [legend("-", versionLine(version)), legend("+", "Current version"), ...difference(found)];
+  });
 }
 
 /** Opens the versions of one file, given by its absolute path. */
@@ -106,6 +121,7 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", fi
     const onclick = (): void => restore({ path: `${folder.path}/${version.path}`, version: version.number, ...target() });
     const shown = { ...version, name: version.path, about: versionLine(version), path: `${folder.path}/${version.path}` };
     return row(file ? "" : version.path, versionLine(version), !!version.content && button("View", "small view", () => openPreview(folder.path, [shown], 0)),
+      version.number > 0 && !!version.content && !version.media_type && !version.deleted && button("Compare", "small compare", () => compare(shown.path, version)),
       version.number > 0 && button("Save a copy…", "small copy", () => saveCopy(folder, version)),
       version.number > 0 && button("Restore", "small restore", onclick));
   }

@@ -2,7 +2,7 @@
 
 import type { Folder, FolderMember, FolderOffer, Freed, ListedEntry, MemberProgress, PathVersion, ReplicaDetails, Restored, Reverted, UnaskedMember } from "../shapes";
 import { withUnit } from "../units";
-import { ago, count, nameOf, size, time, visible } from "../words";
+import { ago, count, dayAndTime, nameOf, size, visible } from "../words";
 
 /** Most edited files that the description of a revert names. */
 const EDITS_NAMED = 20;
@@ -52,13 +52,13 @@ export function memberLine(member: MemberProgress, now = Date.now()): string {
 /** What is known about a version, without its path. */
 export function versionLine(version: PathVersion): string {
   const ended = version.replaced_ms;
-  const stored = [version.here && "here", ...version.holders.map((holder) => nameOf(holder))].filter(Boolean);
+  const holders = version.here ? [] : version.holders.map((holder) => nameOf(holder));
   const parts = [
     version.number === 0 ? "Current version" : `Version ${version.number}`,
+    `${dayAndTime(version.modified_ms)}${version.by ? `, ${visible(version.by)}` : ""}`,
     version.kind === "file" ? size(version.bytes) : version.kind,
-    `modified ${time(version.modified_ms)}${version.by ? ` by ${visible(version.by)}` : ""}`,
-    typeof ended === "number" && `${version.deleted ? "deleted" : "replaced"} ${time(ended)}`,
-    stored.length > 0 && `stored: ${stored.join(", ")}`,
+    version.deleted && typeof ended === "number" && `deleted ${dayAndTime(ended)}`,
+    holders.length > 0 && `stored on ${holders.join(", ")}`,
   ];
   return parts.filter(Boolean).join(" · ");
 }
