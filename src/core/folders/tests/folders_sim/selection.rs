@@ -174,6 +174,20 @@ fn the_laws_hold_while_people_edit_and_select() {
 }
 
 #[test]
+fn they_hold_with_rollbacks_and_changing_rules() {
+    let storm = Storm {
+        changes: 50,
+        mass_changes: 2,
+        filter_changes: 3,
+        selections: 10,
+        faults: 8,
+        disasters: 3,
+        commands: 6,
+    };
+    for_each_seed(move |seed| storm.run(seed, some_members(seed)));
+}
+
+#[test]
 fn they_hold_with_an_encrypted_replica() {
     let storm = Storm { changes: 24, selections: 6, ..Storm::default() };
     for_seeds(20, move |seed| storm.run(seed, Setup { replicas: 1, ..some_members(seed) }));
