@@ -140,13 +140,13 @@ def read(table: Table, column: str, pair: Browser, mbit: int) -> None:
     time.sleep(PAUSE_S)
 
 
-def search(pair: Browser, count: int) -> Figure:
-    name, seconds = os.path.basename(scale.name(count - 1)), []
+def search(pair: Browser, name: str, matches: int) -> Figure:
+    seconds = []
     for _ in range(3):
         begun = time.monotonic()
         with pair.output(pair.find(name.upper())) as (_, output):
-            if name.encode() not in output.read():
-                raise Failed("the file was not found")
+            if output.read().count(name.encode()) != matches:
+                raise Failed(f"the search did not find {matches:,} files")
         seconds.append(time.monotonic() - begun)
     return Figure(statistics.median(seconds), "s", True)
 
@@ -163,6 +163,8 @@ def browse(table: Table, column: str, system: type[Browser], directory: Path, ar
             time.sleep(PAUSE_S)
             table.add(f"the first byte of {max(args.mib, 2 * READ_MIB)} MiB", column, *first_byte(pair))
             read(table, column, pair, args.mbit)
-            table.add(f"a search in {args.many:,} files", column, search(pair, args.many))
+            last = os.path.basename(scale.name(args.many - 1))
+            table.add(f"a search in {args.many:,} files", column, search(pair, last, 1))
+            table.add("a search that finds them all", column, search(pair, "picture", args.many))
     except Failed as failure:
         table.fail("browsing", column, failure)
