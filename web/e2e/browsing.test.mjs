@@ -70,7 +70,11 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     await page.waitForSelector('[data-entry="2024/may/film.webm"]:first-child');
     await page.click("[name=grid]");
     await page.waitForSelector(".grid img");
-    for (const number of [0, 1, 2]) await isDecoded(page.locator(".grid img").nth(number));
+    for (let number = 9; number >= 0; number -= 1) {
+      const image = page.locator(".grid img").nth(number);
+      await image.evaluate((one) => one.scrollIntoView({ block: "center" }));
+      await isDecoded(image);
+    }
     await inspect(visit, `remote-grid-${screen}`);
     assert.ok(!existsSync(mine(five, "2024/may")));
   }));

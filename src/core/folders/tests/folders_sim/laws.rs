@@ -138,8 +138,12 @@ impl World {
                             && self.ledger.indexed.contains(&(other, path.clone(), kind.clone()))
                 });
                 // A member that saves a path which it has on demand cannot tell that it lacks it.
+                let is_outdated = theirs.get(&path).is_some_and(|theirs| {
+                    theirs.is_shared() && theirs.entry.version < row.entry.version
+                });
                 assert!(
-                    has || self.ignores(other, &path, kind) || self.defers(other, &path),
+                    has || self.ignores(other, &path, kind)
+                        || self.defers(other, &path) && !is_outdated,
                     "member {i} reports no backlog for member {other}, which lacks {path}: {row:?}"
                 );
             }

@@ -1,6 +1,6 @@
 //! People include, exclude and free paths, and list what they do not keep.
 
-use kith_folders::folders::browsing::listing::ListQuery;
+use kith_folders::folders::browsing::listing::{Coverage, ListQuery};
 use kith_folders::folders::browsing::{
     DiskResult, DiskTask, Errand, Outcome, Question, Reply, Silence,
 };
@@ -211,6 +211,32 @@ fn a_member_that_is_away_or_too_old_is_named_at_once_and_confirms_nothing() {
         assert!(report.files == 0 && report.stopped.is_some() && report.silent == silent);
         assert_eq!(world.outcomes[&listed], Ok(Outcome::Pages(Vec::new(), silent)));
     });
+}
+
+#[test]
+fn a_listing_during_the_first_scan_is_whole_or_says_that_it_is_not() {
+    let mut during_a_scan = 0;
+    for seed in 1..=20 {
+        let mut world = World::new(seed, Setup { members: 2, ..Setup::default() });
+        world.machines[1].store.db.selection.on_demand = true;
+        world.all().for_each(|i| world.boot(i));
+        world.run_for(REPAIRS);
+        world.crash(0, 0);
+        (0..30).for_each(|n| _ = world.write(0, &format!("d/{n}")));
+        world.stormy = true;
+        world.boot(0);
+        for _ in 0..100 {
+            world.browse(1, Errand::List(ListQuery::default()));
+            world.run_for(SECOND / 10);
+        }
+        for outcome in world.outcomes.values() {
+            let Ok(Outcome::Pages(pages, silent)) = outcome else { panic!("{outcome:?}") };
+            let why = silent.get(&id_of(0));
+            assert!(why.is_some() || pages[0].1.total.files == 30, "seed {seed}: {outcome:?}");
+            during_a_scan += u32::from(why == Some(&Silence::Incomplete(Coverage::Scanning)));
+        }
+    }
+    assert!(during_a_scan > 0);
 }
 
 #[test]
