@@ -80,7 +80,9 @@ pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), 
         let new = Vec::from_iter(unasked.into_iter().filter(|one| !listing.unasked.contains(one)));
         listing.unasked.extend(new);
     }
-    if show.json {
+    if show.json && (find.is_some() || sort.is_some()) {
+        return print(&pretty(&serde_json::json!(listing)));
+    } else if show.json {
         // Scripts for older versions find the fields of `folder list`, too.
         let mut json: Value = serde_json::from_str(&all.text).unwrap_or_default();
         if let (Some(json), Value::Object(more)) =
