@@ -66,6 +66,24 @@ impl Folders {
         });
     }
 
+    /// Ends the tasks of a batch that is not written. The core waits for their results.
+    pub(super) fn abandon_disk_tasks(
+        &mut self,
+        folder: FolderId,
+        tasks: Vec<(u64, DiskTask)>,
+        why: &str,
+        ctx: &mut Context<Self>,
+    ) {
+        for (number, task) in tasks {
+            match task {
+                DiskTask::Untag(..) => self.run_disk_task(folder, (number, task), ctx),
+                _ => {
+                    self.handle_event(Event::DiskAnswered { number, result: Err(why.into()) }, ctx)
+                }
+            }
+        }
+    }
+
     fn list(
         &mut self,
         (folder, known): (FolderId, Option<Folder>),

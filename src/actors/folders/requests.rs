@@ -127,10 +127,7 @@ impl Handler<LeaveFolder> for Folders {
             actor.handle_event(Event::Close(id), ctx);
             let mut batch = actor.batches.remove(&id).unwrap_or_default();
             actor.save(id, &mut batch, ctx);
-            for (number, _) in batch.tasks {
-                let result = Err("the folder was left".to_owned());
-                actor.handle_event(Event::DiskAnswered { number, result }, ctx);
-            }
+            actor.abandon_disk_tasks(id, batch.tasks, "the folder was left", ctx);
             let hosted = actor.ports.hosted.clone();
             let call =
                 move |store: &FolderStore| store.remove(&id).map(|()| hosted.copies().remove(&id));

@@ -82,6 +82,7 @@ impl Folders {
         let pages = std::mem::take(&mut batch.pages);
         self.enqueue(folder, ctx, |batch| batch.pages = pages);
         self.save(folder, &mut batch, ctx);
+        self.abandon_disk_tasks(folder, batch.tasks, "the folder is paused or stopped", ctx);
         let call = move |store: &FolderStore| store.recall(&folder);
         self.ports.writer.lane(folder.0).run(ctx, call, move |actor, opened, ctx| {
             let exists = actor.store.folders().iter().any(|known| known.key.id() == folder);
