@@ -1,13 +1,14 @@
 //! Including paths below exclusions, and freeing the space of excluded ones.
 
+use crate::common::{Done, wait_until};
 use crate::folders::browsing::on_demand;
 use crate::folders::machine::{
-    Machine, converge, list, mentions, names, noise, running, sharing, sync,
+    Machine, converge, list, mentions, names, noise, running, share, sharing, sync,
 };
 use crate::folders::mounts::Disk;
 use crate::folders::sharing::{assert_refused, until_offered};
 
-fn free(machine: &Machine, path: &str) -> crate::common::Done {
+fn free(machine: &Machine, path: &str) -> Done {
     machine.try_folder(&["exclude", &format!("notes/{path}"), "--free"])
 }
 
@@ -321,17 +322,21 @@ fn a_folder_that_does_not_fit_is_announced_reported_whole_and_freed() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_mounted_share_of_the_only_holder_is_not_a_second_copy() {
-    let [nas, lap] = sharing(["nas", "lap"]);
-    nas.fill("old/deep", 3);
-    let all = converge(&[&nas, &lap]);
-    lap.folder(&["exclude", "notes/old"]);
-    lap.sh("rm -r notes/old/deep");
-    let Some(_share) = Disk::network(&lap.path("old"), &nas.path("old")) else { return };
-    let done = free(&lap, "old");
-    assert_eq!(nas.files(), all, "{done:?}");
-    assert!(done.stdout.contains("no other member has confirmed"), "{done:?}");
-    assert_eq!(nas.sh("ls -A notes/old/deep").lines().count(), 3);
+fn a_members_own_directory_is_not_freed_through_a_mount_whoever_else_has_a_copy() {
+    let [mut nas, desk, lap] = sharing(["nas", "desk", "lap"]);
+    ["bound", "shared"].iter().for_each(|dir| nas.fill(dir, 3));
+    let all = converge(&[&nas, &desk, &lap]);
+    lap.folder(&["exclude", "notes/bound", "notes/shared"]);
+    lap.sh("rm notes/bound/* notes/shared/*");
+    let Some(_bound) = Disk::bound(&lap.path("bound"), &nas.path("bound")) else { return };
+    let Some(_share) = Disk::network(&lap.path("shared"), &nas.path("shared")) else { return };
+    let done = free(&lap, "bound");
+    assert!(done.stdout.contains("this same file through a mount"), "{done:?}");
+    assert_eq!(nas.sh("ls -A notes/bound").lines().count(), 3);
+    nas.stop();
+    let done = free(&lap, "shared");
+    assert!(done.stdout.contains("on a network or FUSE mount"), "{done:?}");
+    assert_eq!(nas.files(), all);
 }
 
 #[test]
@@ -349,4 +354,58 @@ fn a_free_that_a_crash_has_interrupted_is_finished_by_the_next() {
     assert!(!lap.path("old").exists());
     assert_refused(free(&lap, "new"), "1 file must stay");
     assert_eq!((lap.read("new/a").as_deref(), nas.files()), (Some("edit"), all));
+}
+
+#[test]
+#[ignore = "system: needs root, to mount a disk"]
+fn damage_that_a_free_finds_is_reported_on_both_sides_and_repaired_by_an_include() {
+    let [mut nas, lap] = running(["nas", "lap"]);
+    let Some(disk) = Disk::ext4(&nas.at("notes")) else { return };
+    nas.sh("rmdir notes/lost+found; printf 'a sound photo' >notes/photo");
+    share(&[&nas, &lap]);
+    nas.stop();
+    disk.unplug();
+    disk.rot(b"sound photo", b"wrong");
+    disk.plug_in();
+    nas.start();
+    sync(&[&nas, &lap]);
+    for _ in 0..2 {
+        let done = free(&lap, "photo");
+        assert!(done.stdout.contains("seems damaged"), "{done:?}");
+        nas.until("nas knows it", |status| mentions(&status["notices"], "damaged here"));
+    }
+    lap.folder(&["include", "notes/photo"]);
+    nas.until_has("photo", "a sound photo");
+}
+
+#[test]
+fn a_file_that_a_member_has_changed_since_its_exclusion_stays_and_says_so() {
+    let [nas, lap] = sharing(["nas", "lap"]);
+    nas.write("plan", "first");
+    sync(&[&nas, &lap]);
+    lap.folder(&["exclude", "notes/plan"]);
+    nas.write_atomically("plan", "second");
+    sync(&[&nas, &lap]);
+    let done = free(&lap, "plan");
+    assert!(done.stdout.contains("member has changed or deleted it"), "{done:?}");
+    assert_eq!(lap.read("plan").as_deref(), Some("first"));
+}
+
+#[test]
+fn a_pause_stops_a_free_and_leaves_no_litter() {
+    let [nas, lap] = sharing(["nas", "lap"]);
+    nas.fill("a", 2);
+    let all = converge(&[&nas, &lap]);
+    nas.fail_disk("hang");
+    let mut command = lap.node().command(&["folder", "exclude", "notes/a", "--free"]);
+    let freeing = std::thread::spawn(move || Done::of(command.output().expect("it runs")));
+    let is_tagged = || lap.sh("ls -A notes/a").contains(".kith-tmp-");
+    wait_until("nas is asked", is_tagged);
+    lap.folder(&["pause", "notes"]);
+    nas.fail_disk("");
+    let done = freeing.join().expect("no panic");
+    assert!(done.stderr.contains("folder pause FOLDER stops it"), "{done:?}");
+    assert_refused(done, "the folder is paused");
+    wait_until("the tag is gone", || !is_tagged());
+    assert_eq!(lap.files(), all);
 }

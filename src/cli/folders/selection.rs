@@ -59,6 +59,11 @@ fn expected(listing: Result<FolderListing, CliError>) -> String {
 }
 
 pub fn exclude(client: &Client, args: &SomePaths, free: bool) -> Result<(), CliError> {
+    if free && !args.json {
+        print_note(&format!(
+            "freeing goes on if you interrupt this command; {KITH} folder pause FOLDER stops it"
+        ));
+    }
     for_each(client, args, |local, path| {
         let ask = AskExclude { path, free };
         let was_missing = is_missing(local);
@@ -71,7 +76,7 @@ pub fn exclude(client: &Client, args: &SomePaths, free: bool) -> Result<(), CliE
             None => (
                 format!("{} must stay", quantity(freed.kept_files, "file")),
                 format!(
-                    "to sync them, use {KITH} folder include PATH, and free them after {KITH} folder wait"
+                    "if they should be synced, use {KITH} folder include PATH, and free them after {KITH} folder wait"
                 ),
             ),
         };

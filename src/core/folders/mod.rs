@@ -310,7 +310,12 @@ impl Folders {
                 out.extend(begun.err().map(|why| Effect::Browsed { job, outcome: Err(why) }));
             }
             Event::DiskAnswered { number, result } => {
-                self.browsing.disk_answered(number, result, &surroundings!(self), out)
+                let around = &surroundings!(self);
+                if let Some((id, damaged)) =
+                    self.browsing.disk_answered(number, result, around, out)
+                {
+                    self.tell(id, out, |folder, turn| folder.verify(damaged, turn));
+                }
             }
             Event::ReleasedInUse { peer } => self.links.released(peer, true, self.now, out),
             Event::LinkDown { peer } => self.link_down(&peer, out),

@@ -342,7 +342,7 @@ impl Schedule {
         self.is_unread(path) || self.moving.contains_key(path)
     }
 
-    /// The paths that were put off, or that a slow scan is reading. The root stands for a full scan.
+    /// The paths that were put off, or that a slow scan is reading. A full scan reads the root.
     pub fn delayed(&self, now: Time) -> impl Iterator<Item = &str> {
         let running = self.running.values().flat_map(move |Running { scope, begun }| match scope {
             Scope::Large(target) => vec![&*target.path],

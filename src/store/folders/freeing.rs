@@ -13,7 +13,7 @@ use super::root::{Place, Root};
 use super::site::{Site, locked};
 use super::stamp::{is_as_it_was, stamp};
 use super::walk::Walk;
-use crate::folders::browsing::{COPIES_MAX, Candidate, Kept, NamedKind, Stock, Tag, WhyKept};
+use crate::folders::browsing::{COPIES_MAX, Candidate, Held, Kept, NamedKind, Stock, Tag, WhyKept};
 use crate::folders::entry::Kind;
 use crate::folders::filter::{TEMPORARY_PREFIX, is_rules_file};
 use crate::folders::index::{FolderPath, Stamp, fnv1a};
@@ -71,13 +71,14 @@ fn compare(place: &Place, name: &[u8], meta: &Meta, kind: &Kind) -> io::Result<O
 }
 
 /// Whether each file is on the disk itself, and not only in the index or in memory.
-pub(super) fn check(root: &Root, files: &[NamedKind], tag: Tag) -> io::Result<Vec<bool>> {
+pub(super) fn check(root: &Root, files: &[NamedKind], tag: Tag) -> io::Result<Vec<Held>> {
     let is_synced = files.is_empty() || root.top.dir.sync_file_system()?;
     let check = |(path, kind): &NamedKind| {
-        let Some((place, meta)) = root.locate(path)? else { return Ok(false) };
+        let found = root.locate(path)?.filter(|_| !root.conditions.filter.ignores(path, false));
+        let Some((place, meta)) = found else { return Ok(Held::Nothing) };
         let name = real(split(path).1);
         if has_tag(&place, tag)? {
-            return Err(io::Error::other("the member that frees it uses this same directory"));
+            return Ok(Held::SameFile);
         }
         let file = meta.is_file().then(|| place.dir.open_file(&name)).transpose()?;
         if !is_synced || place.submounted {
@@ -85,13 +86,12 @@ pub(super) fn check(root: &Root, files: &[NamedKind], tag: Tag) -> io::Result<Ve
             place.dir.sync()?;
         }
         file.iter().for_each(|file| file.drop_cached());
-        Ok(!root.conditions.filter.ignores(path, false)
-            && compare(&place, &name, &meta, kind)?.is_some())
+        Ok(compare(&place, &name, &meta, kind)?.map_or(Held::Damaged, |_| Held::Copy))
     };
     let checked = files.iter().map(|file| {
         check(file).unwrap_or_else(|error: io::Error| {
             log::warn!("cannot confirm {}: {error}", root.site.path(&file.0).display());
-            false
+            Held::Damaged
         })
     });
     Ok(checked.collect())
@@ -136,6 +136,8 @@ fn examine(root: &Root, path: &str, kind: &Kind, tag: Tag) -> Result<Option<Stam
     let Some((place, meta)) = found.filter(|(_, meta)| !meta.is_dir()) else { return Ok(None) };
     if root.conditions.filter.rules_out(path, false) {
         return Err(WhyKept::Ignored);
+    } else if place.submounted && !place.abilities.notifies {
+        return Err(WhyKept::Mounted);
     }
     let stamp = compare(&place, &real(split(path).1), &meta, kind).map_err(failed)?;
     let stamp = stamp.ok_or(WhyKept::Changed)?;

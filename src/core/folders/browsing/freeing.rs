@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::poll::{Poll, obstacle};
-use super::{DiskResult, DiskTask, Question, Reply, Silence, Silent, Step, Tag};
+use super::{DiskResult, DiskTask, Held, Question, Reply, Silence, Silent, Step, Tag};
 use crate::folders::entry::Kind;
 use crate::folders::event::Effect;
 use crate::folders::folder::Folder;
@@ -44,12 +44,30 @@ pub enum WhyKept {
     /// The ignore rules leave it out.
     #[error("it is ignored, so it is not synced")]
     Ignored,
-    /// No member holds it.
-    #[error("no other member has confirmed a copy, so this may be the last one")]
-    Unconfirmed,
+    /// Another device may use the same file, and need not be there to say so.
+    #[error("it is on a network or FUSE mount, which another device may use")]
+    Mounted,
+    /// A member has this instead of a copy.
+    #[error("{}", instead(*.0))]
+    Unconfirmed(Held),
     /// It cannot be read or removed, for this reason.
     #[error("{0}")]
     Failed(String),
+}
+
+fn instead(held: Held) -> &'static str {
+    match held {
+        Held::Nothing | Held::Copy => {
+            "no other member has confirmed a copy, so this may be the last one"
+        }
+        Held::OtherVersion => {
+            "another member has changed or deleted it; including it would do the same here"
+        }
+        Held::SameFile => "another member uses this same file through a mount, so do not delete it",
+        Held::Damaged => {
+            "no other member has confirmed a copy, and one seems damaged or unreadable, so keep this file"
+        }
+    }
 }
 
 /// The local files that stay.
@@ -125,8 +143,8 @@ pub(super) struct Freeing {
     stage: Stage,
     /// The path after which the next batch begins; none after the last one.
     next: Option<FolderPath>,
-    /// The files of this batch, each with the members that have confirmed it.
-    batch: Vec<(Candidate, Vec<NodeId>)>,
+    /// The files of this batch, each with what the members have of it.
+    batch: Vec<(Candidate, Vec<(NodeId, Held)>)>,
     tag: Tag,
     report: FreeReport,
 }
@@ -204,10 +222,10 @@ impl Freeing {
                     }
                     self.report.files += 1;
                     self.report.bytes += file.kind.bytes();
-                    if let [only] = holders[..] {
+                    if let [(only, _)] = holders[..] {
                         *self.report.single.entry(only).or_default() += 1;
                     }
-                    self.report.holders.extend(holders);
+                    self.report.holders.extend(holders.iter().map(|(id, _)| id));
                 }
             }
             Ok(DiskResult::Sweep(kept)) => {
@@ -252,7 +270,7 @@ impl Freeing {
                 match (reply, obstacle(&peer, &folder.key, step.around)) {
                     (Reply::Copies(held), None) if folder.view().may_write(&peer) => {
                         let files = self.batch.iter_mut().zip(held.iter());
-                        files.filter(|(_, held)| **held).for_each(|(file, _)| file.1.push(peer));
+                        files.for_each(|(file, held)| file.1.push((peer, *held)));
                     }
                     (_, why) => {
                         _ = self.report.silent.insert(peer, why.unwrap_or(Silence::Refused))
@@ -260,9 +278,19 @@ impl Freeing {
                 }
             }
             self.untag(step);
-            for (file, _) in self.batch.extract_if(.., |(_, holders)| holders.is_empty()) {
-                self.report.kept.add(&file.path, file.kind.bytes(), WhyKept::Unconfirmed);
-            }
+            self.batch.retain_mut(|(file, answers)| {
+                let instead = answers.iter().map(|(_, held)| *held).max().unwrap_or(Held::Nothing);
+                // A member with the same file would publish its removal, and so end all copies.
+                answers.retain(|(_, held)| *held == Held::Copy && instead != Held::SameFile);
+                if answers.is_empty() {
+                    self.report.kept.add(
+                        &file.path,
+                        file.kind.bytes(),
+                        WhyKept::Unconfirmed(instead),
+                    );
+                }
+                !answers.is_empty()
+            });
             let files = self.batch.iter().map(|(file, _)| file.clone()).collect();
             return self.ask_disk(DiskTask::Remove(files), step);
         }

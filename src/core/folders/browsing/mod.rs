@@ -76,8 +76,23 @@ pub enum Reply {
     Refused,
     /// The page.
     Page(Page),
-    /// For each file, whether the member syncs it and has just read it from its disk.
-    Copies(List<bool, COPIES_MAX>),
+    /// What the member has of each file.
+    Copies(List<Held, COPIES_MAX>),
+}
+
+/// What a member has of a file. Of several refusals, the user is told the last in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Held {
+    /// It does not sync the file, or cannot tell yet.
+    Nothing,
+    /// It syncs the file, and has just read it from its disk.
+    Copy,
+    /// The file was changed or deleted there.
+    OtherVersion,
+    /// Its disk does not give the content that its index has.
+    Damaged,
+    /// Its file is the asker's own.
+    SameFile,
 }
 
 /// Why a member has not helped.
@@ -178,8 +193,8 @@ pub enum DiskTask {
 pub enum DiskResult {
     /// The page.
     List(Page),
-    /// For each file, whether it is as expected.
-    Check(Vec<bool>),
+    /// What the disk has of each file.
+    Check(Vec<Held>),
     /// The files.
     Stock(Stock),
     /// The tag is gone.
@@ -268,22 +283,20 @@ impl Browsing {
         }
     }
 
-    /// Takes the result of a [`DiskTask`].
+    /// Takes the result of a [`DiskTask`]. Returns the files that it has found damaged.
     pub fn disk_answered(
         &mut self,
         number: u64,
         result: Result<DiskResult, String>,
         around: &Surroundings,
         out: &mut Vec<Effect>,
-    ) {
-        match self.frees.values_mut().find(|free| free.awaits(number)) {
-            Some(free) => free.disk_answered(result, around),
-            None => {
-                let frees = &self.frees;
-                let is_leaving = |id: &_, path: &_| frees.values().any(|one| one.covers(id, path));
-                self.serving.answer(number, result.ok(), is_leaving, around, out);
-            }
+    ) -> Option<(FolderId, Vec<FolderPath>)> {
+        if let Some(free) = self.frees.values_mut().find(|free| free.awaits(number)) {
+            free.disk_answered(result, around);
+            return None;
         }
+        let is_leaving = |id: &_, path: &_| self.frees.values().any(|one| one.covers(id, path));
+        self.serving.answer(number, result.ok(), is_leaving, around, out)
     }
 
     /// Whether a request is for a read. If so, it has ended: with the part, or with a refusal.

@@ -2,6 +2,7 @@
 
 use sha2::{Digest, Sha256};
 
+use super::listing::Coverage;
 use super::poll::{SILENT_AFTER, is_reachable};
 use super::{BrowseError, Outcome, Silence, Silent, Step};
 use crate::folders::entry::Content;
@@ -69,7 +70,10 @@ impl Reading {
         self.idle_since = now;
         match why {
             Reject::Busy if self.busy < BUSY_MAX => self.busy += 1,
-            Reject::Busy | Reject::Disk => _ = self.wanted.silent.insert(peer, Silence::Refused),
+            Reject::Disk => {
+                _ = self.wanted.silent.insert(peer, Silence::Incomplete(Coverage::Unreadable))
+            }
+            Reject::Busy => _ = self.wanted.silent.insert(peer, Silence::Refused),
             _ => _ = self.wanted.silent.insert(peer, Silence::Lacks),
         }
     }

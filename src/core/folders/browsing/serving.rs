@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::listing::Coverage;
-use super::{DiskResult, DiskTask, NamedKind, Question, Reply, Tag};
+use super::{DiskResult, DiskTask, Held, NamedKind, Question, Reply, Tag};
 use crate::folders::event::Effect;
 use crate::folders::frame::FolderFrame;
 use crate::folders::index::FolderPath;
@@ -11,7 +11,6 @@ use crate::folders::key::FolderId;
 use crate::folders::sharing::Surroundings;
 use crate::mesh::NodeId;
 use crate::mesh::seeded_rng::SeededRng;
-use crate::pieces::names::check_path;
 use crate::wire::bounded::List;
 
 /// Maximum number of questions of one node that the disk works on. Others wait at their sender.
@@ -25,9 +24,10 @@ struct Asked {
     number: u64,
     /// The path that the disk lists, and its coverage before that.
     listed: (FolderPath, Coverage),
-    /// The files that the disk checks, and where each is among `count` in the question.
+    /// The files that the disk checks, and where each is in the question.
     files: Vec<(usize, NamedKind)>,
-    count: usize,
+    /// What the index has of each file in the question.
+    held: Vec<Held>,
 }
 
 /// The questions that are being answered, by the numbers of their tasks.
@@ -64,7 +64,8 @@ impl Serving {
             return Vec::new();
         }
         let listed = Default::default();
-        let mut asked = Asked { peer, folder: id, number, listed, files: Vec::new(), count: 0 };
+        let mut asked =
+            Asked { peer, folder: id, number, listed, files: Vec::new(), held: Vec::new() };
         let mut held = Vec::new();
         let task = match question {
             Question::List(query) => {
@@ -72,11 +73,9 @@ impl Serving {
                 DiskTask::List(query)
             }
             Question::Copies(files) => {
-                asked.count = files.len();
+                asked.held.extend(files.iter().map(|file| folder.held(file)));
                 asked.files.extend(files.into_vec().into_iter().enumerate());
-                asked
-                    .files
-                    .retain(|(_, file)| check_path(&file.0).is_ok() && folder.has_synced(file));
+                asked.files.retain(|(at, _)| asked.held[*at] == Held::Copy);
                 held.extend(asked.files.iter().map(|(_, file)| file.clone()));
                 DiskTask::Check(held.clone(), Tag(number))
             }
@@ -88,7 +87,7 @@ impl Serving {
     }
 
     /// Sends the disk's result, as far as it still holds. `is_leaving`: whether this device may
-    /// be about to remove a file.
+    /// be about to remove a file. Returns the damaged files, if there are any.
     pub fn answer(
         &mut self,
         task: u64,
@@ -96,12 +95,10 @@ impl Serving {
         is_leaving: impl Fn(&FolderId, &str) -> bool,
         around: &Surroundings,
         out: &mut Vec<Effect>,
-    ) {
-        let Some(Asked { peer, folder: id, number, listed: (path, coverage), files, count }) =
-            self.0.remove(&task)
-        else {
-            return;
-        };
+    ) -> Option<(FolderId, Vec<FolderPath>)> {
+        let Asked { peer, folder: id, number, listed: (path, coverage), files, mut held } =
+            self.0.remove(&task)?;
+        let mut damaged = Vec::new();
         let folder = around.folders.get(&id);
         let folder = folder.filter(|folder| folder.talks_to(&peer) && folder.view().is_active());
         let answer = match folder.zip(result) {
@@ -111,9 +108,13 @@ impl Serving {
                 Reply::Page(page)
             }
             Some((folder, DiskResult::Check(found))) => {
-                let mut held = vec![false; count];
                 for ((at, file), found) in files.iter().zip(found) {
-                    held[*at] = found && folder.has_synced(file) && !is_leaving(&id, &file.0);
+                    held[*at] = match folder.held(file) {
+                        _ if is_leaving(&id, &file.0) => Held::Nothing,
+                        Held::Copy => found,
+                        other => other,
+                    };
+                    damaged.extend((held[*at] == Held::Damaged).then(|| (*file.0).into()));
                 }
                 Reply::Copies(List::first_of(held))
             }
@@ -122,5 +123,6 @@ impl Serving {
         if around.peers.contains_key(&peer) {
             out.push(reply(peer, number, answer));
         }
+        (!damaged.is_empty()).then_some((id, damaged))
     }
 }

@@ -26,8 +26,8 @@ pub(super) struct Damages {
     health: Health,
     /// Damaged files by the fingerprint and date of their wrong content, to recognise them under another name.
     files: BTreeMap<(u64, i64), DamagedFile>,
-    /// When the step of the scrub that is under way began.
-    step_begun: Option<Time>,
+    /// When the step of the scrub that is under way began, and its last file.
+    step_begun: Option<(Time, FolderPath)>,
     rests_until: Time,
 }
 
@@ -204,14 +204,15 @@ impl Damages {
             health.scrubbed_to = None;
             return None;
         }
-        self.step_begun = Some(now);
+        self.step_begun = paths.last().map(|last| (now, last.clone()));
         Some(paths)
     }
 
-    /// A step of the scrub has ended.
+    /// Files were hashed. They may be those of the scrub's step.
     pub fn end_step(&mut self, paths: &[FolderPath], now: Time) {
-        let took = self.step_begun.take().map_or(Duration::ZERO, |begun| now.since(begun));
-        self.rests_until = now + REST_MIN.max(took * REST_FACTOR);
+        let step = self.step_begun.take_if(|(_, last)| paths.last() == Some(last));
+        let Some((begun, _)) = step else { return };
+        self.rests_until = now + REST_MIN.max(now.since(begun) * REST_FACTOR);
         self.health.scrubbed_to = paths.last().map(ToString::to_string);
     }
 

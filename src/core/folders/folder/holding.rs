@@ -1,12 +1,13 @@
 //! What this device and its members hold of a folder.
 
 use super::{Folder, Phase, Turn};
-use crate::folders::browsing::NamedKind;
 use crate::folders::browsing::listing::Coverage;
+use crate::folders::browsing::{Held, NamedKind};
 use crate::folders::index::is_within;
 use crate::folders::status::Presence;
 use crate::mesh::access::FolderRole;
 use crate::mesh::{NodeId, Time};
+use crate::pieces::names::check_path;
 
 /// What a member that may write has sent of its entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -74,14 +75,19 @@ impl Folder {
         record.is_some_and(|record| record.last_contact_ms > 0 && !record.partial && !record.legacy)
     }
 
-    /// Whether this device syncs a file, and knows of nothing that would replace it.
-    pub fn has_synced(&self, (path, kind): &NamedKind) -> bool {
-        self.phase == Phase::Running
+    /// What the index has of a file. It is no copy if anything is about to replace it.
+    pub fn held(&self, (path, kind): &NamedKind) -> Held {
+        let is_synced = self.phase == Phase::Running
             && kind.has_content()
-            && self.wants.get(path).is_none()
-            && !self.view().is_ignored(path, false)
-            && (self.index.get(path))
-                .is_some_and(|row| row.stray.is_none() && row.entry.kind.is_like(kind))
+            && check_path(path).is_ok()
+            && !self.view().is_ignored(path, false);
+        match self.index.get(path).filter(|_| is_synced) {
+            None => Held::Nothing,
+            Some(_) if self.damage.has(path) => Held::Damaged,
+            Some(row) if !row.kind().is_like(kind) => Held::OtherVersion,
+            Some(row) if row.stray.is_some() || self.wants.get(path).is_some() => Held::Nothing,
+            Some(_) => Held::Copy,
+        }
     }
 
     /// Whether the user has excluded a path; none before the first scan.

@@ -402,6 +402,11 @@ impl Folder {
         let Some(paths) = self.damage.begin_step(&self.index, turn.now, turn.unix_ms) else {
             return self.state_changed(turn.now);
         };
+        self.verify(paths, turn);
+    }
+
+    /// Hashes files whatever their stamps say, to find damage.
+    pub fn verify(&mut self, paths: Vec<FolderPath>, turn: &mut Turn) {
         let (scan, scope) = (turn.next_number(), Scope::Scrub(paths));
         self.schedule.add(scan, scope.clone(), turn.now);
         turn.out.push(Effect::Scan { folder: self.id, scan, scope, paced: self.paced(turn.now) });

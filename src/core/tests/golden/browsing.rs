@@ -4,7 +4,7 @@ use kith_core::folders::FolderId;
 use kith_core::folders::browsing::listing::{
     Coverage, Extent, Item, ListQuery, Order, Page, Position, Shape,
 };
-use kith_core::folders::browsing::{Question, Reply};
+use kith_core::folders::browsing::{Held, Question, Reply};
 use kith_core::folders::entry::Kind;
 use kith_core::folders::frame::FolderFrame;
 use kith_core::folders::sharing::FolderSize;
@@ -40,7 +40,7 @@ fn browsing_frames_keep_their_bytes() {
             ("working", reply(Reply::Working)),
             ("refused", reply(Reply::Refused)),
             ("page", reply(Reply::Page(page))),
-            ("held", reply(Reply::Copies(list([true, false])))),
+            ("held", reply(Reply::Copies(list([Held::Copy, Held::Nothing])))),
             ("size", FolderFrame::OfferSize { folder, size }),
         ],
     );

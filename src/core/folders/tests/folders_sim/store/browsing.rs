@@ -1,7 +1,9 @@
 //! The disk's tasks for listing, confirming and freeing files.
 
 use kith_folders::folders::browsing::listing::Lister;
-use kith_folders::folders::browsing::{Candidate, DiskResult, DiskTask, Kept, Stock, WhyKept};
+use kith_folders::folders::browsing::{
+    Candidate, DiskResult, DiskTask, Held, Kept, Stock, WhyKept,
+};
 use kith_folders::folders::filter::is_rules_file;
 use kith_folders::folders::index::{FolderPath, is_within};
 
@@ -27,8 +29,11 @@ impl Store {
             }
             DiskTask::Check(files, _) => {
                 DiskResult::Check(Vec::from_iter(files.iter().map(|file| {
-                    !filter.ignores(&file.0, false)
-                        && self.tree.kind(&file.0).is_some_and(|kind| kind.is_like(&file.1))
+                    match self.tree.kind(&file.0).filter(|_| !filter.ignores(&file.0, false)) {
+                        Some(kind) if kind.is_like(&file.1) => Held::Copy,
+                        Some(_) => Held::Damaged,
+                        None => Held::Nothing,
+                    }
                 })))
             }
             DiskTask::Untag(..) => DiskResult::Untag,
