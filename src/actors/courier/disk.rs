@@ -115,6 +115,18 @@ impl Courier {
         unsaved.or_else(|| self.core.letter(id))
     }
 
+    /// Begins a read of letters. The result replaces the state of one with that in memory, even if
+    /// a batch has ended meanwhile: the read may have come just before it.
+    pub(super) fn begin_read(&self) -> impl Fn(&Courier, &mut OutLetter) + use<> {
+        let unsaved = self.commits.unsaved.clone();
+        move |courier, letter| {
+            let earlier = unsaved.get(&letter.id).map(|(_, letter)| letter);
+            if let Some(newer) = courier.newest(&letter.id).or(earlier) {
+                letter.clone_from(newer);
+            }
+        }
+    }
+
     pub(super) fn load_body(&mut self, letter: LetterId, ctx: &mut Context<Self>) {
         let call = move |store: &LetterStore| store.body(&letter);
         self.ports.reader.run(ctx, call, move |courier, result, ctx| {

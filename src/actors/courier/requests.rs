@@ -84,6 +84,7 @@ impl Handler<LettersWanted> for Courier {
 
     fn handle(&mut self, message: LettersWanted, _: &mut Context<Self>) -> Self::Result {
         let LettersWanted { with, limit } = message;
+        let refresh = self.begin_read();
         let asked = self.ports.reader.call(move |store| {
             let sent = store.sent(with.as_ref(), limit)?;
             let mut conversations = store.conversations(CONVERSATIONS_MAX);
@@ -91,15 +92,10 @@ impl Handler<LettersWanted> for Courier {
             Ok((sent, conversations))
         });
         let asked = asked.into_actor(self);
-        Box::pin(asked.map(|found, courier: &mut Courier, _| {
+        Box::pin(asked.map(move |found, courier: &mut Courier, _| {
             let (mut sent, conversations) =
                 found.map_err(|_| gone())?.map_err(|e: DbError| unreadable(&e))?;
-            for letter in &mut sent {
-                // The state in memory is newer than the state on the disk.
-                if let Some(newer) = courier.newest(&letter.id) {
-                    *letter = newer.clone();
-                }
-            }
+            sent.iter_mut().for_each(|letter| refresh(courier, letter));
             Ok(Letters { sent, conversations })
         }))
     }
@@ -114,15 +110,14 @@ impl Handler<ConversationWanted> for Courier {
             // Letters of banned nodes are not shown.
             before.came = 0;
         }
+        let refresh = self.begin_read();
         let call = move |store: &LetterStore| store.conversation(&with, before, limit, bytes_max);
         let asked = self.ports.reader.call(call).into_actor(self);
-        Box::pin(asked.map(|found, courier: &mut Courier, _| {
+        Box::pin(asked.map(move |found, courier: &mut Courier, _| {
             let mut page = found.map_err(|_| gone())?.map_err(|e: DbError| unreadable(&e))?;
             for letter in &mut page.letters {
-                if let ConversationLetter::Sent { letter, .. } = letter
-                    && let Some(newer) = courier.newest(&letter.id)
-                {
-                    *letter = newer.clone();
+                if let ConversationLetter::Sent { letter, .. } = letter {
+                    refresh(courier, letter);
                 }
             }
             Ok(page)
