@@ -1,16 +1,18 @@
 #!/bin/sh
-# Installs kith from a release. Needs only a POSIX shell and common tools, such as those of BusyBox, and no root.
+# Installs kith from a release or a copied binary. Needs only a POSIX shell and common tools, such as those of BusyBox,
+# and no root.
 set -eu
 
 usage() {
     cat <<'END'
 usage: sh install.sh [--dir DIR] [--target TARGET] LOCATION
 
-Installs the kith binary for this machine, after verifying its checksum.
+Installs or upgrades kith, after checking that the new binary runs here and accepts your settings.
 
-  LOCATION         the directory or URL that has SHA256SUMS and the archives of a release
+  LOCATION         a kith binary that you copied from another device,
+                   or the directory or URL that has SHA256SUMS and the archives of a release
   --dir DIR        where to install it (default: ~/.local/bin, or /usr/local/bin for root)
-  --target TARGET  linux-x86_64, linux-aarch64 or linux-armv7 (default: detected)
+  --target TARGET  which archive: linux-x86_64, linux-aarch64 or linux-armv7 (default: detected)
 END
 }
 
@@ -73,7 +75,7 @@ fetch() { # NAME
         fi
         ;;
     *) cat -- "$location/$1" >"$work/$1" ;;
-    esac || die "cannot get $location/$1; LOCATION must be the directory or URL of a release's files"
+    esac || die "cannot get $location/$1; LOCATION must be a kith binary, or the directory or URL of a release's files"
 }
 
 sha256() { # < FILE
@@ -99,12 +101,37 @@ select_archive() {
     archive=${entries#* }
 }
 
+take_from_release() {
+    [ -n "$target" ] || target=$(detect_target)
+    fetch SHA256SUMS
+    select_archive
+    fetch "$archive"
+    actual=$(sha256 <"$work/$archive")
+    [ "${actual%% *}" = "$checksum" ] || die "the checksum of $archive is wrong; download it again"
+    tar -xzOf "$work/$archive" "${archive%.tar.gz}/kith" >"$work/kith" || die "cannot extract kith from $archive"
+    needs='it needs glibc 2.17 or newer; otherwise, build kith from source'
+    [ "$target" != linux-aarch64 ] || needs='it needs a 64-bit ARM kernel'
+    try_binary "the binary for $target" "$needs"
+}
+
+take_copy() {
+    cat -- "$location" >"$work/kith" || die "cannot copy $location to $dir"
+    # The shell would run any other file as a script.
+    [ "$(dd if="$work/kith" bs=1 skip=1 count=3 2>/dev/null | tr -d '\000')" = ELF ] ||
+        die "$location is not a Linux program; pass a kith binary, or the directory of a release"
+    try_binary "$location" "a copy must be complete, and come from a device with the same processor type ($(uname -m)) \
+and no newer glibc; otherwise, build a release there with scripts/release.sh"
+    case $version in 'kith '*) ;; *) die "$location is not kith, but another program" ;; esac
+}
+
 # Sets $version, and fails if the new binary does not run here.
-try_binary() {
-    version=$("$work/kith" --version 2>&1 </dev/null) && return
-    warn "the binary for $target does not run on this machine: ${version:-no output}"
-    [ "$target" = linux-aarch64 ] || warn 'it needs glibc 2.17 or newer; otherwise, build kith from source'
-    die "if $dir is mounted with noexec, choose another directory with --dir"
+try_binary() { # NAME ADVICE
+    chmod 755 "$work/kith"
+    if ! version=$("$work/kith" --version 2>&1 </dev/null); then
+        warn "$1 does not run on this machine: ${version:-no output}"
+        warn "$2"
+        die "if $dir is mounted with noexec, choose another directory with --dir"
+    fi
 }
 
 # Fails if the new binary rejects settings that the installed one accepts: kith would not start again after a reboot.
@@ -137,8 +164,7 @@ main() {
     location=${location%/}
     location=${location#file://}
     case $target in
-    '') target=$(detect_target) ;;
-    linux-x86_64 | linux-aarch64 | linux-armv7) ;;
+    '' | linux-x86_64 | linux-aarch64 | linux-armv7) ;;
     *) usage_error "unknown target $target" ;;
     esac
     if [ -z "$dir" ] && [ "$(id -u)" = 0 ]; then
@@ -159,14 +185,7 @@ main() {
     { mkdir -p "$dir" && work=$(mktemp -d "$dir/.kith-install.XXXXXX"); } ||
         die "cannot write to $dir; choose another directory with --dir"
 
-    fetch SHA256SUMS
-    select_archive
-    fetch "$archive"
-    actual=$(sha256 <"$work/$archive")
-    [ "${actual%% *}" = "$checksum" ] || die "the checksum of $archive is wrong; download it again"
-    tar -xzOf "$work/$archive" "${archive%.tar.gz}/kith" >"$work/kith" || die "cannot extract kith from $archive"
-    chmod 755 "$work/kith"
-    try_binary
+    if [ -f "$location" ]; then take_copy; else take_from_release; fi
     try_settings
     # After a power failure, the name must not point to an empty file.
     sync "$work/kith" 2>/dev/null || sync
@@ -176,13 +195,12 @@ main() {
     mv -f "$work/kith" "$dir/kith" || die "cannot replace $dir/kith"
     say "installed $version as $dir/kith"
     case :$PATH: in
-    *:"$dir":* | *:"$dir"/:*)
-        found=$(command -v kith)
-        [ "${found%/kith}" = "$dir" ] || [ "${found%/kith}" = "$dir/" ] ||
-            warn "$found comes first on your PATH; remove it, or run $dir/kith"
-        ;;
+    *:"$dir":* | *:"$dir"/:*) ;;
     *) say "$dir is not on your PATH; add this to your shell's profile: export PATH=\"$dir:\$PATH\"" ;;
     esac
+    found=$(command -v kith) || found=$dir/kith
+    [ "${found%/kith}" = "$dir" ] || [ "${found%/kith}" = "$dir/" ] ||
+        warn "$found comes first on your PATH; remove it, or run $dir/kith"
     say "next: $next"
 }
 
