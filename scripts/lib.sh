@@ -33,10 +33,7 @@ build_quickly() {
     [[ -n ${KITH_NODE:-} ]] && return
     NODE=${CARGO_TARGET_DIR:-$ROOT/target}/debug/node
     need_cargo
-    # Incremental data speeds up later builds and slows down the first one, and most people build once.
-    local incremental=1
-    [[ -e $NODE ]] || incremental=0
-    (cd "$ROOT" && CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-$incremental} cargo build --locked --bin node)
+    (cd "$ROOT" && cargo build --locked --bin node)
 }
 
 need_cargo() { command -v cargo >/dev/null || die 'cargo is missing; install Rust from https://rustup.rs'; }

@@ -2,7 +2,7 @@
 # Runs the steps of test.sh that are in the array `selected`. Sourced by it, never executed.
 
 selected=()
-left_out='' # a last line for the summary
+left_out=() # the last lines of the summary
 step_files=$(mktemp -d)
 background='' # the id of its process group
 trap 'stop_background; rm -r "$step_files"' EXIT
@@ -12,7 +12,7 @@ summary() {
     say 'step                    seconds  result'
     cat "$step_files/results"
     say "$(printf '%-22s  %7d' 'in all' "$SECONDS")"
-    [[ -z $left_out ]] || say "$left_out"
+    ((${#left_out[@]} == 0)) || { say $'\nLeft out:' && printf -- '- %s\n' "${left_out[@]}"; }
 }
 
 is_among() { # NAME NAME...

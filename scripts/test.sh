@@ -5,28 +5,34 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 source "$ROOT/scripts/toolchain.sh"
 source "$ROOT/scripts/steps.sh"
+source "$ROOT/scripts/tiers.sh"
 source "$ROOT/scripts/platform-checks.sh"
 source "$ROOT/scripts/test-needs.sh"
 cd "$ROOT"
 
+FULL_STEPS=('slow tests' 'slow core tests' 'long simulations')
 SYSTEM_STEPS=('system tests' scripts python javascript 'cargo deny' 'cargo fmt' 'cargo clippy' tiers
-    'long simulations' page 'replica format' browser 'five nodes')
+    page 'replica format' browser 'five nodes')
 PLATFORM_STEPS=(macOS 'Windows build' 'Wine unit tests' 'Wine smoke test')
 RELEASE_STEPS=('cargo doc' 'macOS program') # in no tier
-STEPS=(tests "${SYSTEM_STEPS[@]}" "${PLATFORM_STEPS[@]}" "${RELEASE_STEPS[@]}")
+STEPS=(tests "${FULL_STEPS[@]}" "${SYSTEM_STEPS[@]}" "${PLATFORM_STEPS[@]}" "${RELEASE_STEPS[@]}")
 
 usage() {
     cat <<END
-usage: scripts/test.sh               what cargo test runs; needs only Rust and a C compiler
+usage: scripts/test.sh               the quick tests, as cargo test; needs only Rust and a C compiler
        scripts/test.sh --only PACKAGE [FILTER] [OPTION...]
                                      the same for one package, or for its tests whose names contain FILTER;
-                                     options include --list, --nocapture, and --ignored for the system tier
-       scripts/test.sh --system      the linters, the tests that need root or other programs, long simulations
-                                     and the browser; as root, it installs what they need
-       scripts/test.sh --platforms   macOS and Windows; after --system in one command, it takes less time
+                                     options include --list, --nocapture, and --ignored for the other tiers
+       scripts/test.sh --full        the other tests that need no root, and long simulations
+       scripts/test.sh --system      the tests that need root or other programs, the linters and the browser;
+                                     as root, it installs what they need
+       scripts/test.sh --platforms   macOS and Windows
        scripts/test.sh STEP...       only these steps
 
+Several tiers in one command take less time. --quick names the default tier.
+
 steps of the default tier: 'tests'
+steps of --full: ${FULL_STEPS[*]@Q}
 steps of --system: ${SYSTEM_STEPS[*]@Q}
 steps of --platforms: ${PLATFORM_STEPS[*]@Q}
 steps before a release: ${RELEASE_STEPS[*]@Q}
@@ -53,7 +59,7 @@ test_package() { # PACKAGE [FILTER] [OPTION...]
     [[ -n $listed ]] || die "$package has no test that '${options[*]}' selects"
     [[ " $* " != *' --list '* ]] || { say "$listed" && return; }
     [[ $* == *-ignored* || $listed != "$("${run[@]}" --quiet -- --list --ignored "${options[@]}" | sed -n 's/: test$//p')" ]] ||
-        die "all tests that match '${options[*]}' are in the system tier; add --ignored to run them"
+        die "all tests that match '${options[*]}' are in a heavier tier; add --ignored to run them"
     "${run[@]}" --quiet -- "${options[@]}" || die "to run one test again: scripts/test.sh --only $name TEST"
 }
 
@@ -66,13 +72,14 @@ need_cargo
 for argument in "$@"; do [[ $argument != @(-h|--help) ]] || { usage && exit; }; done
 if [[ ${1:-} == --only ]]; then
     (($# >= 2)) || die "--only needs a package: $(packages | xargs)"
-    test_package "${@:2}"
+    CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-1} test_package "${@:2}"
     exit
 fi
 (($#)) || set -- tests
 for argument in "$@"; do
     case $argument in
     --quick) selected+=(tests) ;;
+    --full) selected+=("${FULL_STEPS[@]}") ;;
     --system) selected+=("${SYSTEM_STEPS[@]}") ;;
     --platforms) selected+=("${PLATFORM_STEPS[@]}") ;;
     --only) die '--only must come first, and cannot be combined with a tier or step' ;;
@@ -85,10 +92,7 @@ for argument in "$@"; do
         ;;
     esac
 done
-# An incremental build is slower the first time, and so are the simulators that it makes.
-export CARGO_INCREMENTAL=0
 HOST=$(rustc --print host-tuple)
-CARGO_TEST=(cargo test --locked --config .cargo/tiers.toml)
 
 dependencies() (
     # Compiling it takes minutes, which only a complete run is worth.
@@ -96,55 +100,6 @@ dependencies() (
         skip 'cargo-deny is missing: cargo install --locked cargo-deny'
     cargo-deny --locked check licenses sources bans
 )
-
-all_can_be_tested() {
-    ((EUID == 0)) && unshare --net --mount mount -t tmpfs tmpfs /tmp 2>/dev/null
-}
-
-# If everything can be tested, a skipped test is a failure.
-rust_tests() { # ARGUMENT...
-    if all_can_be_tested; then export KITH_TESTS_COMPLETE=1; fi
-    "${CARGO_TEST[@]}" --no-fail-fast "$@"
-}
-
-SYSTEM_TESTS=(--lib --test integration -- --ignored)
-SIMULATIONS=(--test sim --test '*_sim' -- --include-ignored)
-
-system_tests() {
-    all_can_be_tested ||
-        left_out='Left out: tests that need root and the right to make networks (unshare) and mounts.'
-    rust_tests "${SYSTEM_TESTS[@]}" --quiet
-}
-
-long_simulations() { KITH_SIM_PERCENT=${KITH_SIM_PERCENT:-25} rust_tests "${SIMULATIONS[@]}" --quiet; }
-
-# A test is in no tier if it is not compiled, or if it is ignored and no step above runs it.
-tiers() {
-    local all ignored run missing
-    all=$(listed_tests --) && ignored=$(listed_tests -- --ignored) &&
-        run=$(listed_tests "${SYSTEM_TESTS[@]}" && listed_tests "${SIMULATIONS[@]}") || return
-    missing=$(written_tests | not_in "$all" && say "$ignored" | not_in "$run") || return
-    [[ -z $missing ]] || { warn "these tests are in no tier: $missing" && return 1; }
-    missing=$(features --package node | not_in "$(features --workspace)") || return
-    [[ -z $missing ]] || { warn "--only would build these again; see .cargo/node: $missing" && return 1; }
-}
-
-not_in() { sort -u | comm -23 - <(say "$1" | sort -u); } # LINES
-
-listed_tests() { # ARGUMENT... -- ARGUMENT...
-    "${CARGO_TEST[@]}" --quiet "$@" --list | sed -n 's/: test$//p' | sed 's/.*:://'
-}
-
-# The platform layer is left out, because it has tests for other systems.
-written_tests() {
-    find src tests -path src/os -prune -o -name '*.rs' -exec awk '
-        /^ *#\[([a-z_]+::)?test[](]/ { is_test = 1 }
-        is_test && match($0, /fn [a-z0-9_]+/) { print substr($0, RSTART + 3, RLENGTH - 3); is_test = 0 }' {} +
-}
-
-features() { # SELECTION...
-    cargo tree --locked "$@" --edges normal,build,dev --prefix none --format '{p} {f}' | sed 's/ (\*)$//'
-}
 
 # In a function that is a step, only the last command's status counts, so all are chained with &&.
 page() (
@@ -172,18 +127,21 @@ browser() (
 )
 
 # These steps only compute, so a busy processor cannot change their result.
-compiling_steps() {
+computing_steps() {
+    step 'slow core tests' each_program slow_core_tests_of
     step 'cargo clippy' cargo_without_c "$HOST" clippy --all-targets -- -D warnings
     step 'tiers' tiers
     step 'macOS' lint_macos
     step 'Windows build' build_windows
 }
-simulating_steps() { step 'long simulations' long_simulations; }
+simulating_steps() { step 'long simulations' each_program simulations_of; }
 
 for_windows=''
 for name in "${selected[@]}"; do
     case $name in
-    tests | tiers | 'long simulations') ;;
+    tests) ;;
+    tiers | 'slow '* | 'long simulations') selected+=('optimised build') ;;
+    'system tests') selected+=('what tests need' 'optimised build') ;;
     'cargo '* | macOS*) selected+=('rustup fmt' 'rustup clippy') ;;
     Win*)
         for_windows=1 selected+=('rustup clippy')
@@ -200,9 +158,14 @@ for component in fmt clippy; do
     cargo "$component" --version >/dev/null 2>&1 || step "rustup $component" \
         rustup component add "${component/fmt/rustfmt}"
 done
-step 'tests' rust_tests -- --quiet
-beside 'system tests' compiling_steps
-step 'system tests' system_tests # first, because later it would wait for cargo's lock
+# If everything can be tested, a skipped test is a failure.
+if is_selected 'system tests' && all_can_be_tested; then export KITH_TESTS_COMPLETE=1; fi
+step 'tests' quick_tests
+step 'optimised build' build_optimised
+if is_selected tests || is_selected 'slow tests'; then note_other_tiers; fi
+if is_selected 'slow tests'; then beside 'slow tests' computing_steps; else beside 'system tests' computing_steps; fi
+step 'slow tests' each_program slow_tests_of
+step 'system tests' system_tests
 step 'scripts' scripts/lint.sh shell
 step 'python' scripts/lint.sh python
 step 'javascript' scripts/lint.sh javascript

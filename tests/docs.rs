@@ -5,6 +5,8 @@
 //! stands for the last word printed with that prefix. `console run` starts a daemon in the foreground of another
 //! terminal. Commands in other blocks and in the text are only parsed.
 
+mod copying;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead, BufReader, Lines, Write};
@@ -348,6 +350,7 @@ fn what_the_readme_sets_up_survives_a_restart_of_every_machine() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_conflict_is_resolved_and_a_device_removed_as_the_readme_says() {
     Reader::after_readme().type_in(
         "desk$ kith folder pause notes\n\
@@ -367,6 +370,7 @@ fn a_conflict_is_resolved_and_a_device_removed_as_the_readme_says() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_setup_page_works() {
     Reader::new().follow("docs/setup.md");
 }
@@ -424,6 +428,7 @@ fn the_balancer_drops_servers_that_all_crash_together() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_tutorial_works() {
     Reader::with_cluster().follow("docs/tutorial.md");
 }
@@ -439,11 +444,13 @@ fn the_page_on_replicas_works() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_page_on_large_folders_works() {
     Reader::after_readme().follow("docs/large-folders.md");
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_pages_on_folders_work() {
     let mut reader = Reader::after_readme();
     for page in ["docs/undo.md", "docs/nas.md", "docs/folders.md"] {
@@ -452,6 +459,7 @@ fn the_pages_on_folders_work() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_pages_on_ssh_files_messages_troubleshooting_settings_and_connectivity_work() {
     let mut reader = Reader::after_readme();
     for page in ["ssh", "messages", "files", "troubleshooting", "settings", "reach"] {
@@ -460,6 +468,7 @@ fn the_pages_on_ssh_files_messages_troubleshooting_settings_and_connectivity_wor
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_pages_on_backups_uninstalling_and_devices_work() {
     let mut reader = Reader::after_readme();
     for page in ["docs/backup.md", "docs/uninstall.md", "docs/devices.md"] {
@@ -468,6 +477,7 @@ fn the_pages_on_backups_uninstalling_and_devices_work() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_backup_page_names_every_file_in_the_state_directory() {
     let mut reader = Reader::after_readme();
     reader.type_in(

@@ -14,3 +14,4 @@ mod pieces;
 mod reach;
 mod steps;
 mod tidy;
+mod tiers;

@@ -283,6 +283,8 @@ fn what_has_a_better_way_is_not_used() {
     ];
     let excused = [
         ("src/actors/send.rs", ".do_send("),
+        // A build script talks to cargo.
+        ("src/core/pieces/build.rs", "println!("),
         // Verbs are synchronous and have no timers.
         ("src/cli/client.rs", "thread::sleep("),
         ("src/cli/watch.rs", "thread::sleep("),
@@ -317,14 +319,18 @@ fn what_has_a_better_way_is_not_used() {
 #[test]
 fn tests_are_not_silently_left_out_and_name_no_machine() {
     let mut wrong = Vec::new();
-    let (ignore, of_tier) = (["#[", "ignore"].concat(), ["#[", "ignore = \"system: "].concat());
+    let ignore = ["#[", "ignore"].concat();
+    let marks = ["full", "system"].map(|tier| format!("{ignore} = \"{tier}: "));
     let homes = [["/ho", "me/"].concat(), ["/wo", "rk/"].concat(), ["/ro", "ot/"].concat()];
     let excused = "/home/bob";
     for source in ["src", "tests"].into_iter().flat_map(sources) {
         for (number, line) in source.lines.iter().enumerate() {
             let at = format!("{}:{}", source.path, number + 1);
-            if line.contains(&ignore) && !line.contains(&of_tier) {
-                wrong.push(format!("{at}: say why it is in the system tier: {of_tier}…\"]"));
+            if line.contains(&ignore) && !marks.iter().any(|mark| line.contains(mark)) {
+                wrong.push(format!(
+                    "{at}: name its tier, full or system, and why: {}…\"]",
+                    marks[0]
+                ));
             }
             if homes.iter().any(|home| says(&line.replace(excused, ""), home)) {
                 wrong.push(format!(

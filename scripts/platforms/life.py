@@ -15,7 +15,8 @@ JUDGING = 600
 
 def build_test() -> Path:
     """Builds the test program. Cargo may need the network, so this runs outside the sandbox."""
-    command = ["cargo", "test", "--locked", "--test", "folders", "--no-run", "--message-format=json-render-diagnostics"]
+    command = ["cargo", "test-optimised", "--locked", "--test=integration", "--no-run"]
+    command.append("--message-format=json-render-diagnostics")
     done = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, check=False)
     require(done.returncode == 0, "the test cannot be built")
     messages = [json.loads(line) for line in done.stdout.splitlines()]
@@ -34,7 +35,7 @@ def run(work: Path, test: Path, windows_program: Path, seeds: list[int], seconds
         }
         with step(f"seed {seed}"):
             done = subprocess.run(
-                [test, "life::after_a_week", "--nocapture"],
+                [test, "life::after_a_week", "--ignored", "--nocapture"],
                 cwd=ROOT,
                 env=os.environ | wine.env | settings,
                 timeout=seconds + JUDGING,

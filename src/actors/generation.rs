@@ -86,11 +86,11 @@ pub struct Generation {
     pub(super) folders: Addr<Folders>,
     /// Closes when the actors outside the mesh have ended, and the last call of their workers has returned.
     running: watch::Sender<()>,
-    #[cfg(feature = "testing")]
+    #[cfg(debug_assertions)]
     pub(super) files: Workers<crate::store::pieces::PieceStore>,
-    #[cfg(feature = "testing")]
+    #[cfg(debug_assertions)]
     pub(super) letters: Workers<crate::store::letters::LetterStore>,
-    #[cfg(feature = "testing")]
+    #[cfg(debug_assertions)]
     pub(super) crypto: Workers<Arc<RealSealer>>,
     /// What connections of this generation use.
     pub ports: Arc<connection::Ports>,
@@ -275,11 +275,11 @@ impl Generation {
             forwarder,
             folders,
             running,
-            #[cfg(feature = "testing")]
+            #[cfg(debug_assertions)]
             files: quick,
-            #[cfg(feature = "testing")]
+            #[cfg(debug_assertions)]
             letters: writer,
-            #[cfg(feature = "testing")]
+            #[cfg(debug_assertions)]
             crypto,
             ports,
         }

@@ -10,7 +10,7 @@ mod lan;
 mod pending;
 mod settings;
 mod systemd;
-#[cfg(feature = "testing")]
+#[cfg(debug_assertions)]
 pub mod testing;
 
 use std::collections::BTreeMap;

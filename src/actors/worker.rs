@@ -2,6 +2,7 @@
 
 mod queue;
 
+use std::any::Any;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::sync::Arc;
 use std::time::Duration;
@@ -75,13 +76,28 @@ impl<S: Clone + Send + Sync + 'static> Workers<S> {
         call: impl FnOnce(&S) -> T + Send + 'static,
         then: impl FnOnce(&mut A, T, &mut Context<A>) + 'static,
     ) {
-        let answer = fut::wrap_future::<_, A>(self.call(call));
-        ctx.spawn(answer.map(|answer, actor, ctx| {
-            if let Ok(answer) = answer {
-                then(actor, answer, ctx);
-            }
-        }));
+        let call = move |store: &S| Box::new(call(store)) as AnyAnswer;
+        let then = move |actor: &mut A, answer: AnyAnswer, ctx: &mut Context<A>| {
+            then(actor, *answer.downcast().expect("the answer of this call"), ctx);
+        };
+        hand_over(self.call(call), ctx, Box::new(then));
     }
+}
+
+/// An answer without its type, so that its channel and future are not compiled again for each call.
+type AnyAnswer = Box<dyn Any + Send>;
+type Continuation<A> = Box<dyn FnOnce(&mut A, AnyAnswer, &mut Context<A>)>;
+
+fn hand_over<A: Actor<Context = Context<A>>>(
+    answer: oneshot::Receiver<AnyAnswer>,
+    ctx: &mut Context<A>,
+    then: Continuation<A>,
+) {
+    ctx.spawn(fut::wrap_future::<_, A>(answer).map(|answer, actor, ctx| {
+        if let Ok(answer) = answer {
+            then(actor, answer, ctx);
+        }
+    }));
 }
 
 #[cfg(test)]

@@ -5,7 +5,6 @@ use std::time::SystemTime;
 use actix_web::http::StatusCode;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::events::hook_events;
 use super::operation::operations;
@@ -36,14 +35,16 @@ operations! {
 }
 
 /// Answer to `GET hooks`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Hooks {
     /// The hooks, in the order of the configuration.
     pub hooks: Vec<ConfiguredHook>,
 }
 
 /// A hook. Its counters start when it is loaded.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ConfiguredHook {
     /// Its name; by default its file name and line.
     pub name: String,
@@ -88,7 +89,8 @@ pub struct ConfiguredHook {
 }
 
 /// One run of a hook.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct HookRun {
     /// The type of the event.
     pub event: EventKind,
@@ -107,7 +109,8 @@ pub struct HookRun {
 }
 
 /// Body of `POST hooks/test`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskHookTest {
     /// Tests only the hooks for this event. By default, each hook gets its first event.
@@ -119,14 +122,16 @@ pub struct AskHookTest {
 }
 
 /// Answer to `POST hooks/test`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct HookTests {
     /// One result for each hook that was selected.
     pub tests: Vec<HookTest>,
 }
 
 /// The result of testing a hook.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct HookTest {
     /// The hook's name.
     pub name: String,

@@ -26,12 +26,12 @@ mod peers;
 pub mod requests;
 mod restart;
 mod routes;
-#[cfg(any(test, feature = "testing"))]
+#[cfg(any(test, debug_assertions))]
 #[allow(missing_docs, reason = "for tests")]
 pub mod samples;
 mod settings;
 pub mod shapes;
-#[cfg(any(test, feature = "testing"))]
+#[cfg(any(test, debug_assertions))]
 #[allow(missing_docs, reason = "for tests")]
 pub mod testing;
 #[cfg(test)]

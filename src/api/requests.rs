@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 pub use super::forwards::shapes::*;
 use super::shapes::{HexFile, HexId, HexLetter};
@@ -12,7 +11,8 @@ use crate::alarms::Topic;
 use crate::settings;
 
 /// Body of the requests that act on one node: `ping`, `disconnect`, `pin`, `unpin`, `ban` and `unban`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskWho {
     /// Id, prefix of an id, label or `IP:port`.
@@ -20,20 +20,25 @@ pub struct AskWho {
 }
 
 /// Body of `POST connect`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskConnect {
     /// `IP:port` or `host:port`.
-    #[schema(max_length = 260, pattern = "^[^ ]+:[0-9]{1,5}$", example = "127.0.0.1:9002")]
+    #[cfg_attr(
+        test,
+        schema(max_length = 260, pattern = "^[^ ]+:[0-9]{1,5}$", example = "127.0.0.1:9002")
+    )]
     pub addr: String,
 }
 
 /// Body of `POST shout`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskShout {
     /// The text, at most 16 KiB.
-    #[schema(max_length = 16384)]
+    #[cfg_attr(test, schema(max_length = 16384))]
     pub text: String,
     /// A topic that hooks can select. It counts towards the length, and lets the text be empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -41,7 +46,8 @@ pub struct AskShout {
 }
 
 /// Body of `POST letters`. It must have either `text` or `body_base64`, and that field must not be empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskPush {
     /// The recipient: id, prefix of an id, label, IP or `IP:port`.
@@ -53,25 +59,26 @@ pub struct AskPush {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub body_base64: Option<String>,
     /// Number of relays, 0 to 4. By default the settings decide.
-    #[schema(maximum = 4)]
+    #[cfg_attr(test, schema(maximum = 4))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hops: Option<u8>,
     /// Fragments needed to restore the message, and fragments sent: `3/5`. By default its length decides.
-    #[schema(pattern = "^[0-9]+/[0-9]+$", example = "3/5")]
+    #[cfg_attr(test, schema(pattern = "^[0-9]+/[0-9]+$", example = "3/5"))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shards: Option<String>,
     /// Lifetime in seconds, 1 to 2592000. By default the settings decide.
-    #[schema(minimum = 1, maximum = 2592000)]
+    #[cfg_attr(test, schema(minimum = 1, maximum = 2592000))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_s: Option<u32>,
     /// The caller's own name for the message, 1 to 128 bytes. A second request with the same name sends nothing.
-    #[schema(min_length = 1, max_length = 128)]
+    #[cfg_attr(test, schema(min_length = 1, max_length = 128))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
 }
 
 /// Body of `POST inbox/ack`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskAcknowledge {
     /// The messages that have been read.
@@ -79,7 +86,8 @@ pub struct AskAcknowledge {
 }
 
 /// Identifies a received message. Messages of different senders may have the same id.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Came {
     /// The message.
@@ -89,7 +97,8 @@ pub struct Came {
 }
 
 /// Response to `inbox/ack`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Acknowledged {
     /// How many of the messages were unread.
     pub acknowledged: usize,
@@ -97,7 +106,8 @@ pub struct Acknowledged {
 
 /// Body of `POST letters/delete`. `with` alone deletes a whole conversation, and `letters` alone deletes single
 /// messages. If both are given, only messages of this conversation match.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskDelete {
     /// The other node: id, prefix of an id, label or `IP:port`.
@@ -112,7 +122,8 @@ pub struct AskDelete {
 }
 
 /// Response to `letters/delete`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Deleted {
     /// How many messages were deleted here.
     pub deleted: u64,
@@ -127,7 +138,8 @@ pub struct Deleted {
 }
 
 /// Response to `ping`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Ping {
     /// The node that answered.
     pub id: HexId,
@@ -139,24 +151,27 @@ pub struct Ping {
 }
 
 /// Response to `connect`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Connected {
     /// The node at the address.
     pub id: HexId,
     /// The address that was connected to.
-    #[schema(value_type = String, example = "127.0.0.1:9001")]
+    #[cfg_attr(test, schema(value_type = String, example = "127.0.0.1:9001"))]
     pub addr: SocketAddr,
 }
 
 /// Response to `disconnect`, `pin`, `unpin`, `ban` and `unban`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Steered {
     /// The node; none if only a label was unpinned.
     pub id: Option<HexId>,
 }
 
 /// Response to `shout`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Shouted {
     /// The number of links over which the text was sent.
     pub links: usize,
@@ -166,14 +181,16 @@ pub struct Shouted {
 }
 
 /// Response to `stop` and `restart`: the daemon has begun to stop.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Stopping {
     /// Always true.
     pub stopping: bool,
 }
 
 /// Response to `leave`: the daemon has begun to stop.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Leaving {
     /// Always true.
     pub stopping: bool,
@@ -184,7 +201,8 @@ pub struct Leaving {
 
 /// How a node that has left gets back into the network. Even if it connects to nobody, former peers that have its
 /// address can connect to it, until its `network.secret` or `network.name` is changed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Rejoin {
     /// The settings that make it connect to other nodes.
     pub dials: Vec<SettingOrigin>,
@@ -193,7 +211,8 @@ pub struct Rejoin {
 }
 
 /// A setting, and where it is set.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct SettingOrigin {
     /// Its full key.
     pub key: String,
@@ -202,7 +221,8 @@ pub struct SettingOrigin {
 }
 
 /// Response to `reload` and `POST settings`: the keys of the changed settings.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Reload {
     /// Settings that were applied at once.
     pub applied: Vec<String>,
@@ -214,7 +234,8 @@ pub struct Reload {
 }
 
 /// A setting whose value in the files has no effect. `POST settings` with a null value drops the override.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Overridden {
     /// Its full key, such as `forward.offer`.
     pub key: String,
@@ -238,14 +259,16 @@ impl From<messages::Reloaded> for Reload {
 }
 
 /// Response to `config`: the effective settings, in the order of `default.toml`, secrets redacted.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Config {
     /// The settings.
     pub settings: Vec<Setting>,
 }
 
 /// One setting.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Setting {
     /// Its full key, such as `log.format`.
     pub key: String,
@@ -304,7 +327,8 @@ impl From<&settings::SettingProblem> for Wrong {
 }
 
 /// Body of `POST share`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskShare {
     /// The absolute path of the file or directory.
@@ -316,7 +340,8 @@ pub struct AskShare {
 }
 
 /// Response to `share`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ShareBegun {
     /// The number of the transfer. `GET transfers/{transfer}` shows its progress.
     pub transfer: u64,
@@ -329,7 +354,8 @@ pub struct ShareBegun {
 }
 
 /// Body of `POST get`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskGet {
     /// A ticket or a file id.
@@ -344,7 +370,8 @@ pub struct AskGet {
 }
 
 /// Body of `POST forget`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskFile {
     /// File id, its first 8 or more digits, a ticket, or the exact name.
@@ -355,7 +382,8 @@ pub struct AskFile {
 }
 
 /// Response to `GET pieces/{file}/upload`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct UploadedCopy {
     /// The path of the copy that a browser uploaded. None if the copy is missing, was changed or moved, or is used by
     /// another share or a folder.
@@ -363,14 +391,16 @@ pub struct UploadedCopy {
 }
 
 /// Response to `get` and `transfers/{transfer}/stop`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Begun {
     /// The number of the transfer. `GET transfers/{transfer}` shows its progress.
     pub transfer: u64,
 }
 
 /// Response to `forget`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Forgotten {
     /// The file.
     pub file_id: HexFile,
@@ -379,7 +409,8 @@ pub struct Forgotten {
 }
 
 /// Response to `/readyz`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Ready {
     /// Always true. A daemon that is not ready answers with an error instead.
     pub ready: bool,
@@ -389,7 +420,8 @@ pub struct Ready {
 }
 
 /// Response to `POST session/link`: a link that opens one browser session.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Link {
     /// The address to open in a browser on this machine.
     pub url: String,
@@ -398,7 +430,8 @@ pub struct Link {
 }
 
 /// Body of `POST session`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskSession {
     /// The text after the `#` of the link.
@@ -406,7 +439,8 @@ pub struct AskSession {
 }
 
 /// Response to `POST session`, which also sets a cookie.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Session {
     /// The key that every later request must send in the header `X-Kith-Page`, together with the cookie.
     pub page_key: String,

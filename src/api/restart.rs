@@ -7,7 +7,6 @@ use std::net::SocketAddr;
 
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::operation::operations;
 use super::requests::Stopping;
@@ -39,7 +38,8 @@ pub trait RestartCheck: Debug + Send + Sync {
 }
 
 /// Response to `GET restart`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct PendingRestart {
     /// The changed settings that take effect after a restart.
     pub settings: Vec<PendingSetting>,
@@ -48,7 +48,8 @@ pub struct PendingRestart {
 }
 
 /// A changed setting that takes effect after a restart.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct PendingSetting {
     /// Its full key, such as `pieces.dir`.
     pub key: String,

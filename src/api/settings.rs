@@ -4,7 +4,6 @@ pub(super) mod catalog;
 
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::operation::operations;
 use super::requests::Reload;
@@ -27,14 +26,16 @@ operations! {
 }
 
 /// Response to `GET settings`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Settings {
     /// The settings, in the order of `default.toml`.
     pub settings: Vec<ExplainedSetting>,
 }
 
 /// A setting with its explanation.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ExplainedSetting {
     /// Its full key, such as `log.format`.
     pub key: String,
@@ -43,7 +44,7 @@ pub struct ExplainedSetting {
     /// The section in which to show it, such as "Network" or "Transfers".
     pub group: String,
     /// The unit of its value; null if it is not a quantity.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     pub unit: Option<SettingUnit>,
     /// What it does, in one sentence.
     pub summary: String,
@@ -70,7 +71,8 @@ pub struct ExplainedSetting {
 }
 
 /// The unit of a setting's value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum SettingUnit {
     /// A size.
@@ -84,7 +86,8 @@ pub enum SettingUnit {
 }
 
 /// Body of `POST settings`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskSetting {
     /// Its full key, such as `log.format`.

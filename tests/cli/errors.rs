@@ -231,6 +231,7 @@ fn a_lost_or_damaged_key_is_not_silently_replaced() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn verbs_without_a_daemon_say_how_to_start_one() {
     let home = home();
     for verb in [
@@ -496,6 +497,7 @@ fn a_full_disk_is_told_at_the_start_and_survived_while_running() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn huge_and_odd_arguments_are_refused_politely() {
     let home = home();
     let long = "x".repeat(100_000);
@@ -566,6 +568,7 @@ fn a_reader_that_goes_away_is_no_error() {
 
 /// The daemon's output may be piped to `head`, or to a program that hangs.
 #[test]
+#[ignore = "full: slow"]
 fn a_daemon_whose_stdout_is_closed_or_full_goes_on() {
     let home = home();
     let alice = node("alice").set("network.period=0.05").start();

@@ -18,6 +18,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
+    #[ignore = "full: slow"]
     fn quoted_arguments_pass_a_shell_unchanged_even_inside_an_escaped_sentence(
         mut arguments in prop::collection::vec(ARGUMENT, 1..20),
     ) {

@@ -21,6 +21,7 @@ fn told(node: &Node, args: &[&str]) -> String {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn every_verb_that_shows_something_has_json() {
     let alice = node("alice").start();
     let bob = node("bob").joins(alice.addr).start();
@@ -254,6 +255,7 @@ fn check(home: &Path, bad: &Bad, more: &[&str]) -> Done {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn twenty_mistakes_are_named_with_key_value_range_and_layer() {
     let home = tempfile::tempdir().expect("a directory");
     fs::create_dir_all(home.path().join("config/network")).expect("ours");

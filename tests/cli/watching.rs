@@ -125,6 +125,7 @@ pub fn top_shows(node: &Node, words: &[&str]) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_full_screen_shows_the_daemon_and_gives_the_terminal_back() {
     let (alice, bob) = alice_and_bob();
     let mut top = Terminal::run(&alice, "top", (80, 24), &[]);
@@ -177,6 +178,7 @@ fn without_a_terminal_or_a_daemon_there_is_no_full_screen() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn tables_are_colored_on_a_terminal_only_and_never_with_no_color() {
     let (alice, _bob) = alice_and_bob();
     for verb in ["status", "peers", "graph", "transfers", "pieces", "letters", "relays", "config"] {
@@ -205,6 +207,7 @@ fn seen(text: &str) -> String {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn tables_fit_a_narrow_terminal_and_stand_below_their_headers() {
     let (alice, bob) = alice_and_bob();
     let path = alice.home.path().join("a-file-with-quite-a-long-name-for-a-narrow-table.txt");
@@ -287,6 +290,7 @@ impl Drop for Watching {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_ping_is_repeated_and_survives_that_nobody_answers() {
     let (alice, bob) = alice_and_bob();
     let ping = Watching::run(&alice, &["ping", "bob", "--watch"]);

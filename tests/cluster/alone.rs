@@ -3,6 +3,7 @@
 use crate::common::{node, typed, wait_for_full_mesh, wait_until};
 
 #[test]
+#[ignore = "full: slow"]
 fn a_lone_node_says_once_how_to_start_a_second_one_and_open_the_web_ui() {
     let service = node("service").env("KITH_SERVICE", "1").start();
     let alice = node("alice").start();

@@ -12,6 +12,7 @@ fn instance(name: &str, seed: Option<&Node>) -> Setup {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn instances_join_unattended_are_forgotten_and_free_their_names() {
     let seed = instance("seed-1", None).start();
     for end in ["KILL", "TERM", "STOP"] {

@@ -23,6 +23,7 @@ fn wait_for(node: &Node, expected: &str) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn broadcasts_beyond_the_rate_arrive_in_order_after_a_reconnection() {
     let desk = node("desk").start();
     let nas = node("nas").configured(HOOKS).joins(desk.addr).start();

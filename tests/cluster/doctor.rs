@@ -34,6 +34,7 @@ fn look(home: &Path, flags: &[&str]) -> (Value, Option<i32>) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_daemon_that_is_well_passes_every_check_and_nothing_is_changed() {
     let seed = node("seed").start();
     let alice = node("alice").joins(seed.addr).set("network.secret=s3cret").start();
@@ -107,6 +108,7 @@ fn real_trouble_is_named_and_decides_the_exit_status() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_daemon_that_was_killed_or_hangs_is_told_apart() {
     let alice = node("alice").start();
     let hangs = |look: &Done| look.stdout.contains(&format!("process {}", alice.pid()));
@@ -135,6 +137,7 @@ fn few_open_files_are_told() {
 
 /// Plants secrets in all places from which they could get into a bundle.
 #[test]
+#[ignore = "full: slow"]
 fn a_bundle_holds_what_is_needed_and_nothing_that_opens_or_tells() {
     const SECRET: &str = "planted secret of the network";
     const LETTER: &str = "planted text of a letter";

@@ -120,6 +120,7 @@ fn a_node_is_the_same_from_every_directory() {
 
 /// Version 0.1.0 kept the state in the working directory.
 #[test]
+#[ignore = "full: slow"]
 fn state_of_an_older_version_is_found_where_that_was_started() {
     let home = Home::new();
     assert_eq!(home.ask("", &["init", "net", "-p", "alice"]).code, Some(0));

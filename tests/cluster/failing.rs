@@ -12,6 +12,7 @@ pub fn three() -> [Node; 3] {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_killed_node_is_failed_everywhere_and_comes_back_as_itself() {
     let [first, second, third] = three();
     let id = third.id.clone();
@@ -26,6 +27,7 @@ fn a_killed_node_is_failed_everywhere_and_comes_back_as_itself() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_node_told_to_end_says_goodbye_and_has_left_everywhere() {
     let [first, second, mut third] = three();
     third.signal("TERM");
@@ -41,6 +43,7 @@ fn a_node_told_to_end_says_goodbye_and_has_left_everywhere() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn stop_and_leave_end_a_daemon_in_order() {
     for verb in ["stop", "leave"] {
         let first = node("alice").start();
@@ -57,6 +60,7 @@ fn stop_and_leave_end_a_daemon_in_order() {
 
 /// A peer that does not read delays a normal stop. A second signal must end the daemon at once.
 #[test]
+#[ignore = "full: slow"]
 fn a_second_signal_ends_at_once() {
     for (first_signal, second_signal) in [("TERM", "TERM"), ("TERM", "INT"), ("INT", "INT")] {
         let frozen = node("frozen").start();

@@ -56,6 +56,7 @@ pub fn assert_refused(port: u16) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_port_that_is_offered_is_used_from_another_node_until_it_is_closed() {
     let port = echo();
     let (_alice, bob) = linked(&format!("[\"{port} for bob\"]"));

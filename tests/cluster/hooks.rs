@@ -81,6 +81,7 @@ fn output(mut child: Child) -> String {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_only_peer_is_reported_down_and_up_to_hooks_and_to_events() {
     let patient = "[[hooks]]\nevent = ['node-down', 'node-up']\nhold = '1h'\ncommand = 'false'";
     let config = format!("{}hold = 1\n{patient}", recorder("'node-down', 'node-up', 'offline'"));
@@ -128,6 +129,7 @@ fn a_laptop_that_loses_its_network_blames_nobody_else() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn messages_and_files_are_reported_once_and_stay_unread() {
     let alice = start_with(node("alice"), &recorder("'message-received', 'file-received'"));
     let bob = node("bob").joins(alice.addr).start();
@@ -160,6 +162,7 @@ fn messages_and_files_are_reported_once_and_stay_unread() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_folder_reports_its_offer_changes_conflicts_and_problems() {
     let config = recorder("'folder-offered', 'folder-synced', 'folder-conflict', 'folder-problem'");
     let alice = start_with(node("alice"), &config);
@@ -201,6 +204,7 @@ fn a_folder_reports_its_offer_changes_conflicts_and_problems() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_failure_shows_in_status_and_no_secret_leaves_with_it() {
     let config = "[[hooks]]\nname = 'alert'\nevent = 'message-received'\n\
                   command = 'env > env; echo hunter2; exit 3'";
@@ -238,6 +242,7 @@ fn a_failure_shows_in_status_and_no_secret_leaves_with_it() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn neither_the_api_nor_the_state_directory_nor_a_peer_can_supply_a_hook() {
     let alice = start_with(node("alice"), "");
     let hook = recorder("'online'");

@@ -21,6 +21,7 @@ fn letter(from: &Node, to: &Node, text: &str) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_second_machine_needs_the_line_and_nothing_else() {
     let alice = node("alice").set("network.name=ours").set("network.secret=hush hush").start();
     let first_words = "only nodes on this machine can join";

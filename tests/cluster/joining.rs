@@ -19,6 +19,7 @@ fn two_nodes_print_each_others_pings_also_when_nothing_is_logged() {
 
 /// Host names are resolved after the start, so a slow name server does not delay the daemon.
 #[test]
+#[ignore = "full: slow"]
 fn a_name_is_joined_and_one_that_leads_nowhere_is_a_problem() {
     let first = node("alice").start();
     let port = first.addr.port();
@@ -37,6 +38,7 @@ fn a_name_is_joined_and_one_that_leads_nowhere_is_a_problem() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_shout_reaches_everyone_once() {
     let first = node("alice").start();
     let second = node("bob").joins(first.addr).start();

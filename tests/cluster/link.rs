@@ -261,6 +261,7 @@ fn too_many_transfers_are_refused_while_the_page_still_loads() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_expired_link_accepts_nothing_new_but_finishes_its_transfers() {
     let home = tempdir().unwrap();
     let film = 32 << 20;

@@ -13,6 +13,7 @@ fn heartbeats(node: &Node) -> f64 {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_idle_node_stays_alive_gets_messages_and_is_missed_when_it_freezes() {
     let nas = node("nas").set(PERIOD).set("network.low_power=true").start();
     let desk = node("desk").set(PERIOD).joins(nas.addr).start();

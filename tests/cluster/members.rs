@@ -80,6 +80,7 @@ fn connect(port: u16) -> BufReader<TcpStream> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_bad_invitation_is_refused_with_its_reason_and_writes_nothing() {
     let desk = founder();
     let used = invite(&desk, &[]);
@@ -105,6 +106,7 @@ fn a_bad_invitation_is_refused_with_its_reason_and_writes_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn several_devices_are_removed_only_if_every_name_is_known() {
     let desk = founder();
     for (digit, name) in [("1", "web1"), ("2", "web2"), ("3", "web3")] {
@@ -127,6 +129,7 @@ fn several_devices_are_removed_only_if_every_name_is_known() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_removal_of_several_devices_that_partly_fails_says_which_are_left() {
     let desk = founder();
     let _nas = joined(&desk, "nas", &[]);
@@ -141,6 +144,7 @@ fn a_removal_of_several_devices_that_partly_fails_says_which_are_left() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn of_many_simultaneous_joins_one_succeeds_and_the_use_survives_a_crash() {
     let desk = founder();
     let line = invite(&desk, &[]);
@@ -171,6 +175,7 @@ fn of_many_simultaneous_joins_one_succeeds_and_the_use_survives_a_crash() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn offers_and_forwards_survive_a_rename_and_follow_a_replacement() {
     let desk = founder();
     let nas = joined(&desk, "nas", &[]);
@@ -202,6 +207,7 @@ fn offers_and_forwards_survive_a_rename_and_follow_a_replacement() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_removal_needs_confirmation_and_a_damaged_list_stops_the_start() {
     let desk = founder();
     let nas = joined(&desk, "nas", &[]);
@@ -218,6 +224,7 @@ fn a_removal_needs_confirmation_and_a_damaged_list_stops_the_start() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn without_a_list_a_grant_stays_with_its_key_across_restarts() {
     let offer = format!("forward.offer=[\"22=localhost:{} for laptop\"]", service("nas"));
     let nas = node("nas").set(&offer).start();
@@ -236,6 +243,7 @@ fn without_a_list_a_grant_stays_with_its_key_across_restarts() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_ban_also_stops_messages_and_broadcasts_that_others_pass_on() {
     let desk = node("desk").start();
     let nas = node("nas").joins(desk.addr).start();

@@ -57,6 +57,7 @@ fn the_example_client_shows_sends_and_follows() {
 
 /// A sample from a daemon's metrics; 0 if it is missing.
 #[test]
+#[ignore = "full: slow"]
 fn figures_tell_what_has_really_happened() {
     let (alice, bob) = pair();
     let file = alice.home.path().join("file.bin");

@@ -26,6 +26,7 @@ fn wait_for_line(node: &Node, line: &str) -> String {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_member_is_tagged_queried_renamed_and_removed() {
     let desk = node("desk")
         .set("network.secret=hush")
@@ -106,6 +107,7 @@ fn a_member_is_tagged_queried_renamed_and_removed() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn tags_survive_a_reload_and_a_crash_and_bad_ones_change_nothing() {
     let nas = node("nas").configured("tags = ['role=db']").start();
     fs::write(nas.home.path().join("config/network/default.toml"), "tags = 'role=web a=1'")
@@ -153,6 +155,7 @@ fn mistakes_in_tags_and_callers_are_named() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn sizes_and_run_times_of_a_query_are_bounded_and_reported() {
     let long = handler("long", "*", r#"seq 9999; printf "\377end"; exit 3"#);
     let stuck = handler("stuck", "*", "sleep 600");

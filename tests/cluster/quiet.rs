@@ -16,6 +16,7 @@ fn pings(node: &Node) -> usize {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_service_prints_shouts_but_no_pings() {
     let pinger = pinger();
     let services = [
@@ -37,6 +38,7 @@ fn a_service_prints_shouts_but_no_pings() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn inherited_variables_make_no_service_and_a_service_prints_pings_on_request() {
     let pinger = pinger();
     let inherited = "INVOCATION_ID=1f JOURNAL_STREAM=8:1 SYSTEMD_EXEC_PID=$PPID WATCHDOG_PID=$PPID";

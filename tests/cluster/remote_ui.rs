@@ -142,6 +142,7 @@ fn control_port(node: &Node) -> u16 {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn only_a_granted_member_with_its_own_session_gets_in() {
     let nas = node("nas").start();
     let laptop = joining("laptop", &nas);
@@ -189,6 +190,7 @@ fn only_a_granted_member_with_its_own_session_gets_in() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn revoking_or_banning_ends_connections_and_sessions_for_good() {
     let nas = node("nas").start();
     let laptop = joining("laptop", &nas);
@@ -213,6 +215,7 @@ fn revoking_or_banning_ends_connections_and_sessions_for_good() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_removed_member_loses_access_and_a_replacement_inherits_none() {
     let nas = node("nas").set("network.secret=hush").start();
     nas.tell(&["members", "enable"]);
@@ -237,6 +240,7 @@ fn a_removed_member_loses_access_and_a_replacement_inherits_none() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_remote_sign_in_survives_a_restart_of_either_node() {
     let nas = node("nas").start();
     let laptop = joining("laptop", &nas);
@@ -252,6 +256,7 @@ fn a_remote_sign_in_survives_a_restart_of_either_node() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_local_sign_in_keeps_its_port_and_a_sign_out_lasts() {
     let nas = node("nas").start();
     let [kept, left] = [(); 2].map(|()| Tab::open(&nas.tell(&["open"])));

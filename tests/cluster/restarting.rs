@@ -30,6 +30,7 @@ fn a_reload_names_a_value_that_the_web_ui_overrides_until_the_override_is_droppe
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn leave_says_how_a_node_rejoins_and_a_new_secret_prevents_it() {
     let mut alice = node("alice").set("network.secret=old").start();
     let mut bob = node("bob").set("network.secret=old").joins(alice.addr).start();
@@ -100,6 +101,7 @@ fn a_reload_applies_what_it_can_and_says_what_waits_for_a_restart() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_daemon_whose_runtime_directory_was_removed_is_found_again() {
     let node = node("").in_memory().start();
     // The system removes this directory when the user logs out.

@@ -19,6 +19,7 @@ fn settled(file: &dyn Fn() -> Vec<u8>) -> bool {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_ban_holds_over_a_kill() {
     // With this interval, only urgent changes are saved.
     let first = node("alice").set("network.controller.peer_file_dump_interval=3600").start();
@@ -75,6 +76,7 @@ fn pins_are_shown_and_taken_back() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_verbs_that_look_show_what_is() {
     let (first, second) = pair();
     let rtt = first.tell(&["ping", "bob"]);

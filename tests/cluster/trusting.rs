@@ -13,6 +13,7 @@ pub fn problems(node: &Node) -> String {
 
 /// The other nodes have alice as their seed, and accept that alice has unpinned the old key.
 #[test]
+#[ignore = "full: slow"]
 fn a_machine_installed_anew_is_let_in_everywhere_by_one_unpin() {
     let alice = node("alice").start();
     let carol = node("carol").joins(alice.addr).start();
@@ -30,6 +31,7 @@ fn a_machine_installed_anew_is_let_in_everywhere_by_one_unpin() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_address_leads_to_whoever_is_there_now() {
     let bob = node("bob").start();
     let alice = node("alice").joins(bob.addr).start();
@@ -43,6 +45,7 @@ fn an_address_leads_to_whoever_is_there_now() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn strangers_stay_out_by_the_networks_name_and_its_secret() {
     let alice = node("alice").set("network.name=ours").set("network.secret=open-sesame").start();
     let strangers = [

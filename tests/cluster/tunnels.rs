@@ -63,6 +63,7 @@ fn stdio(node: &Node, port: u16) -> Child {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_connection_survives_while_either_node_sleeps() {
     let (nas, laptop) = pair();
     let port = echo();
@@ -83,6 +84,7 @@ fn a_connection_survives_while_either_node_sleeps() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_connection_that_is_not_resumed_in_time_is_reset_and_its_node_is_reported_offline() {
     let nas = node("nas").start();
     let laptop = node("laptop").set("forward.resume_timeout=1").joins(nas.addr).start();
@@ -99,6 +101,7 @@ fn a_connection_that_is_not_resumed_in_time_is_reset_and_its_node_is_reported_of
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn withdrawing_an_offer_a_ban_and_a_stop_reset_open_connections() {
     let port = echo();
     let text = port.to_string();
@@ -119,6 +122,7 @@ fn withdrawing_an_offer_a_ban_and_a_stop_reset_open_connections() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn saved_offers_and_forwards_return_after_a_crash_and_stopped_ones_do_not() {
     let (nas, laptop) = pair();
     let service = format!("631=127.0.0.1:{}", echo());
@@ -155,6 +159,7 @@ fn an_offer_in_the_settings_is_not_reported_as_withdrawn() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_configured_port_that_is_taken_opens_once_it_is_free_and_again_after_a_reload() {
     let (taken, local) = listener();
     let port = echo();
@@ -171,6 +176,7 @@ fn a_configured_port_that_is_taken_opens_once_it_is_free_and_again_after_a_reloa
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn connections_up_to_the_limit_are_served_and_the_next_is_refused_by_name() {
     let nas = node("nas").start();
     let laptop = node("laptop").set("forward.connections_max=300").joins(nas.addr).start();
@@ -188,6 +194,7 @@ fn connections_up_to_the_limit_are_served_and_the_next_is_refused_by_name() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn stdio_delivers_all_input_after_the_service_has_sent_its_eof() {
     let (nas, laptop) = pair();
     let (service, port) = listener();

@@ -171,6 +171,7 @@ fn a_machine_without_a_binary_is_refused() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_bad_release_leaves_the_old_binary() {
     let sums = "sha256sum kith-* >SHA256SUMS";
     let name = "kith-1.2.3-linux-x86_64";
@@ -204,6 +205,31 @@ fn a_release_that_rejects_working_settings_is_not_installed() {
     let done = machine.install(&["release"]);
     assert!(done.code == Some(1) && done.stderr.contains("rejects your settings"), "{done:?}");
     machine.sh(&format!("'./{INSTALLED}' check"));
+}
+
+#[test]
+fn a_copy_that_is_no_working_kith_leaves_the_old_binary() {
+    let machine = Machine::new();
+    for (make, reason) in [
+        (": >copy", "is not a Linux program"),
+        ("cat release/*armv7.tar.gz >copy", "is not a Linux program"),
+        ("cat /bin/bash >copy", "is not kith"),
+        ("head -c 9000 /bin/bash >copy", "must be complete"),
+        ("sed 's/GLIBC_2/GLIBC_9/g; s/ld-musl/ld-none/' /bin/bash >copy", "no newer glibc"),
+        // The header names the processor at byte 18.
+        ("{ head -c 18 /bin/bash; printf zz; tail -c +21 /bin/bash; } >copy", "type (x86_64)"),
+    ] {
+        machine.sh(make);
+        machine.refuses(&["copy"], reason);
+    }
+}
+
+#[test]
+fn an_older_installation_is_named_although_the_new_one_is_not_on_the_path() {
+    let machine = Machine::new();
+    machine.tool("kith", "echo from cargo install");
+    let done = machine.install(&["release"]);
+    assert!(done.stderr.contains("tools/kith comes first on your PATH"), "{done:?}");
 }
 
 #[test]

@@ -73,6 +73,7 @@ fn healthz(node: &Node) -> String {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_service_is_ready_when_it_answers_lives_while_it_turns_and_says_that_it_stops() {
     let manager = Manager::new();
     let mut alice = manager.starts(node("alice"));

@@ -29,6 +29,7 @@ fn pending(node: &Node) -> Option<Value> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_restart_applies_pending_settings_in_the_foreground_and_in_the_background() {
     for setup in [node("alice"), node("alice").arg("serve").arg("--detach")] {
         let mut alice = setup.spawn();

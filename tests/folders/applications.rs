@@ -129,6 +129,7 @@ fn the_log_of_a_crashed_program_is_published_and_never_applied_to_another_versio
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_is_neither_replaced_nor_deleted_under_a_writer_but_a_reader_does_not_matter() {
     let [desk, nas] = sharing(["desk", "nas"]);
     ["edited", "deleted", "read"].iter().for_each(|path| desk.write(path, path));
@@ -145,6 +146,7 @@ fn a_file_is_neither_replaced_nor_deleted_under_a_writer_but_a_reader_does_not_m
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_that_changes_faster_than_it_can_be_sent_arrives() {
     let [mut desk, mut nas] = stopped(["desk", "nas"]);
     desk.limit_uploads(1_000_000);
@@ -183,6 +185,7 @@ fn damage_is_repaired_from_a_member_but_an_edit_that_keeps_its_date_is_published
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_that_came_back_after_its_deletion_survives_the_loss_of_the_index() {
     let [mut desk, mut nas] = sharing(["desk", "nas"]);
     desk.write("thesis", "text");
@@ -200,6 +203,7 @@ fn a_file_that_came_back_after_its_deletion_survives_the_loss_of_the_index() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_member_that_ignores_a_file_is_not_known_to_have_everything() {
     let [desk, nas] = sharing(["desk", "nas"]);
     nas.write(".kithignore", ".kithignore\n*.raw\n");

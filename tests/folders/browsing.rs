@@ -93,6 +93,7 @@ fn a_folder_on_demand_downloads_nothing_and_lists_searches_and_reads_everything(
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_listing_has_more_entries_than_one_page() {
     let [nas, lap] = on_demand(["nas", "lap"], &[]);
     nas.fill("many", 1_300);
@@ -104,6 +105,7 @@ fn a_listing_has_more_entries_than_one_page() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn what_an_absent_member_has_is_unknown_and_not_missing() {
     let [mut nas, lap] = on_demand(["nas", "lap"], &[("a/b", b"text")]);
     nas.folder(&["pause", "notes"]);
@@ -121,6 +123,7 @@ fn what_an_absent_member_has_is_unknown_and_not_missing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_path_that_no_member_keeps_is_unknown_and_a_directory_says_what_is_where() {
     let [nas, lap] = on_demand(["nas", "lap"], &[("a/b", b"text"), ("c/d/e", b"four")]);
     nas.folder(&["exclude", "notes/a"]);
@@ -137,6 +140,7 @@ fn a_path_that_no_member_keeps_is_unknown_and_a_directory_says_what_is_where() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn what_a_member_cannot_read_is_unknown_and_not_missing() {
     let [nas, lap] = on_demand(["nas", "lap"], &[("a/old", b"text"), ("b/old", b"text")]);
     nas.fail_disk("1000 list");
@@ -153,6 +157,7 @@ fn what_a_member_cannot_read_is_unknown_and_not_missing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_member_that_was_cut_off_from_its_download_does_not_speak_for_the_folder() {
     let [mut nas, mut desk, lap] = on_demand(["nas", "desk", "lap"], &[]);
     nas.stop();
@@ -175,6 +180,7 @@ fn a_member_that_was_cut_off_from_its_download_does_not_speak_for_the_folder() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_read_outlasts_one_of_two_holders_and_fails_with_the_last() {
     let film = film();
     let [mut nas, mut desk, lap] = on_demand(["nas", "desk", "lap"], &[("film", &film)]);
@@ -188,6 +194,7 @@ fn a_read_outlasts_one_of_two_holders_and_fails_with_the_last() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_read_never_mixes_versions_here_or_from_a_member() {
     let [nas, lap] = on_demand(["nas", "lap"], &[]);
     let old = film();
@@ -207,6 +214,7 @@ fn a_read_never_mixes_versions_here_or_from_a_member() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_old_version_is_read_from_the_member_that_keeps_it() {
     let [desk, nas, lap] = on_demand(["desk", "nas", "lap"], &[("plan", b"first")]);
     desk.write_atomically("plan", "second");
@@ -230,6 +238,7 @@ fn an_old_version_is_read_from_the_member_that_keeps_it() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_offer_shows_its_size_and_files_until_it_is_unshared() {
     let [nas, lap] = running(["nas", "lap"]);
     enable_list(&nas, &[&lap]);
@@ -254,6 +263,7 @@ fn an_offer_shows_its_size_and_files_until_it_is_unshared() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn only_passive_types_are_inline_and_a_key_opens_only_its_folder() {
     let page = b"<script>alert(1)</script>";
     let [_nas, lap] =

@@ -25,6 +25,7 @@ fn move_on(machine: &Machine) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_edit_with_an_ancient_date_replaces_the_version_that_it_was_made_from() {
     let (desk, lap) = with_files();
     lap.sh("printf 'from 1985' >new; touch -d 1985-01-01 new; mv new notes/edited");
@@ -32,6 +33,7 @@ fn an_edit_with_an_ancient_date_replaces_the_version_that_it_was_made_from() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_machine_that_returns_to_a_snapshot_cannot_supersede_its_own_later_work() {
     let (desk, mut lap) = with_files();
     lap.stop();
@@ -56,6 +58,7 @@ fn a_machine_that_returns_to_a_snapshot_cannot_supersede_its_own_later_work() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_index_that_is_rolled_back_alone_causes_no_conflict_and_no_loss() {
     let (desk, mut lap) = with_files();
     lap.stop();
@@ -73,6 +76,7 @@ fn an_index_that_is_rolled_back_alone_causes_no_conflict_and_no_loss() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_machine_that_lost_its_index_rejoins_without_undoing_what_it_missed() {
     let (desk, mut lap) = with_files();
     lap.stop();
@@ -89,6 +93,7 @@ fn a_machine_that_lost_its_index_rejoins_without_undoing_what_it_missed() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_reinstalled_machine_with_a_freshly_dated_old_copy_destroys_and_resurrects_nothing() {
     let (desk, mut lap) = with_files();
     lap.stop();
@@ -105,6 +110,7 @@ fn a_reinstalled_machine_with_a_freshly_dated_old_copy_destroys_and_resurrects_n
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn leaving_and_rejoining_keeps_the_changes_of_both_sides_without_conflicts() {
     let (desk, lap) = with_files();
     desk.folder(&["leave", "notes"]);
@@ -116,6 +122,7 @@ fn leaving_and_rejoining_keeps_the_changes_of_both_sides_without_conflicts() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_that_is_moved_back_while_the_folder_is_left_is_not_deleted() {
     let [desk, lap] = running(["desk", "lap"]);
     desk.write("here", "the only copy");
@@ -153,6 +160,7 @@ fn a_stick_that_is_plugged_in_again_does_not_resurrect_files_deleted_meanwhile()
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn writes_through_an_open_handle_survive_a_replacement_and_a_deletion() {
     let (desk, lap) = with_files();
     let open = |path| File::options().append(true).open(lap.path(path)).expect("there");
@@ -171,6 +179,7 @@ fn writes_through_an_open_handle_survive_a_replacement_and_a_deletion() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn conflict_copies_are_bounded_and_the_overflow_is_in_the_history() {
     const ROUNDS: usize = 13;
     let [desk, lap] = sharing(["desk", "lap"]);
@@ -197,6 +206,7 @@ fn conflict_copies_are_bounded_and_the_overflow_is_in_the_history() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_offline_edit_survives_two_renames_of_its_directory() {
     let [desk, nas, mut lap] = sharing(["desk", "nas", "lap"]);
     desk.fill("draft", 2);

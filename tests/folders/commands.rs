@@ -34,7 +34,7 @@ fn save_each(machine: &Machine, other: &Machine, path: &str, texts: &[&str]) {
 }
 
 #[test]
-#[ignore = "system: takes long"]
+#[ignore = "full: slow"]
 fn one_command_restores_a_source_tree_on_the_machine_that_overwrote_and_deleted_it() {
     let [desk, nas, lap] = running(["desk", "nas", "lap"]);
     desk.sh(&format!("cp -a '{}/src' notes", env!("CARGO_MANIFEST_DIR")));
@@ -59,6 +59,7 @@ fn one_command_restores_a_source_tree_on_the_machine_that_overwrote_and_deleted_
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn versions_lists_what_other_members_keep_and_restore_takes_any_of_them() {
     let [desk, nas] = sharing(["desk", "nas"]);
     save_each(&desk, &nas, "essay", &["good", "worse", "the worst"]);
@@ -76,6 +77,7 @@ fn versions_lists_what_other_members_keep_and_restore_takes_any_of_them() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn restoring_a_directory_brings_back_its_deleted_files_and_touches_no_other() {
     let [desk, nas] = sharing(["desk", "nas"]);
     desk.fill("album", 3);
@@ -96,6 +98,7 @@ fn restoring_a_directory_brings_back_its_deleted_files_and_touches_no_other() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_restore_to_a_time_can_be_previewed_exported_and_undone() {
     let [desk, nas] = sharing(["desk", "nas"]);
     desk.fill("work", 2);
@@ -122,6 +125,7 @@ fn a_restore_to_a_time_can_be_previewed_exported_and_undone() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_trash_of_an_earlier_release_can_be_restored() {
     let [mut desk] = running(["desk"]);
     desk.add(&[]);
@@ -136,6 +140,7 @@ fn the_trash_of_an_earlier_release_can_be_restored() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn wait_covers_the_chosen_members_and_names_those_that_are_behind() {
     let [desk, nas, mut lap] = sharing(["desk", "nas", "lap"]);
     lap.stop();
@@ -151,6 +156,7 @@ fn wait_covers_the_chosen_members_and_names_those_that_are_behind() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_paused_folder_exchanges_nothing_even_after_a_restart_until_it_is_resumed() {
     let [desk, mut lap] = sharing(["desk", "lap"]);
     lap.folder(&["pause", "notes"]);
@@ -168,6 +174,7 @@ fn a_paused_folder_exchanges_nothing_even_after_a_restart_until_it_is_resumed() 
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn rescan_finds_a_change_that_caused_no_notification() {
     let [desk, nas] = sharing(["desk", "nas"]);
     save_each(&desk, &nas, "file", &["old"]);
@@ -178,6 +185,7 @@ fn rescan_finds_a_change_that_caused_no_notification() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn move_relocates_a_folder_or_follows_it_and_keeps_its_history() {
     let [desk, mut nas] = sharing(["desk", "nas"]);
     save_each(&desk, &nas, "file", &["one", "two"]);
@@ -197,6 +205,7 @@ fn move_relocates_a_folder_or_follows_it_and_keeps_its_history() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn with_confirm_deletes_a_mass_change_waits_for_revert_or_confirm() {
     let [desk, nas] = running(["desk", "nas"]);
     desk.fill("docs", 20);
@@ -220,6 +229,7 @@ fn with_confirm_deletes_a_mass_change_waits_for_revert_or_confirm() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_log_says_who_changed_what_newest_first() {
     let [desk, nas] = sharing(["desk", "nas"]);
     save_each(&desk, &nas, "plan", &["one"]);
@@ -237,6 +247,7 @@ fn the_log_says_who_changed_what_newest_first() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_excluded_path_is_left_alone_on_this_machine_only_until_it_is_included() {
     let [desk, nas, mut lap] = sharing(["desk", "nas", "lap"]);
     desk.fill("videos", 2);
@@ -254,6 +265,7 @@ fn an_excluded_path_is_left_alone_on_this_machine_only_until_it_is_included() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn exclude_and_wait_say_when_a_file_may_have_no_other_copy() {
     let [desk, mut nas] = sharing(["desk", "nas"]);
     for dir in ["delivered", "late", "twice"] {
@@ -274,6 +286,7 @@ fn exclude_and_wait_say_when_a_file_may_have_no_other_copy() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn revert_leaves_changes_alone_that_are_not_held() {
     let [desk, nas] = sharing(["desk", "nas"]);
     desk.fill("letters", 24);
@@ -285,6 +298,7 @@ fn revert_leaves_changes_alone_that_are_not_held() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_alert_ends_when_its_mass_change_is_undone() {
     let [desk, nas] = sharing(["desk", "nas"]);
     desk.fill("letters", 24);
@@ -300,6 +314,7 @@ fn an_alert_ends_when_its_mass_change_is_undone() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn purge_needs_consent_and_removes_only_the_named_history_of_this_machine() {
     let [desk, nas] = sharing(["desk", "nas"]);
     save_each(&desk, &nas, "leak", &["password", "redacted"]);
@@ -316,6 +331,7 @@ fn purge_needs_consent_and_removes_only_the_named_history_of_this_machine() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn bad_input_gets_an_error_that_names_it_and_changes_nothing() {
     let [desk, nas] = sharing(["desk", "nas"]);
     save_each(&desk, &nas, "dir/file", &["one", "two"]);
@@ -361,6 +377,7 @@ fn bad_input_gets_an_error_that_names_it_and_changes_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn gitignore_applies_from_the_first_scan_and_litter_is_ignored_by_default() {
     let [desk, lap] = running(["desk", "lap"]);
     for (path, text) in [(".gitignore", "*.o\n"), ("a.o", "built"), ("Thumbs.db", "litter")] {

@@ -24,6 +24,7 @@ fn refused(machine: &Machine, args: &[&str], why: &str) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn two_machines_keep_either_side_or_merge_and_can_get_back_what_they_discard() {
     let [desk, lap] = sharing(["desk", "lap"]);
     for path in ["list", "same", "binary"] {
@@ -78,6 +79,7 @@ fn two_machines_keep_either_side_or_merge_and_can_get_back_what_they_discard() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_merge_fetches_the_common_version_from_a_member() {
     let [desk, lap, nas] = sharing(["desk", "lap", "nas"]);
     for path in ["list", "same"] {
@@ -95,6 +97,7 @@ fn a_merge_fetches_the_common_version_from_a_member() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn two_additions_can_both_be_kept_even_if_the_rules_allow_only_the_file_itself() {
     let [desk, lap] = sharing(["desk", "lap"]);
     desk.write(".kithignore", "*\n!.kithignore\n!todo\n");
@@ -108,6 +111,7 @@ fn two_additions_can_both_be_kept_even_if_the_rules_allow_only_the_file_itself()
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_empty_new_file_does_not_displace_a_written_one() {
     let [desk, lap] = sharing(["desk", "lap"]);
     diverge(&lap, &desk, &[("today", "written", "")]);

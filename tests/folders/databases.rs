@@ -145,6 +145,7 @@ fn commits_end_up_under_the_last_name_if_a_waiting_rename_is_undone_or_continued
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_open_file_follows_a_rename_and_its_undoing() {
     let [desk, nas] = sharing(["desk", "nas"]);
     desk.write("old/log", "one\n");

@@ -25,6 +25,7 @@ fn with_files() -> (Machine, Machine, Files) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_root_that_is_swapped_for_a_link_while_the_daemon_runs_deletes_nothing() {
     let (desk, nas, files) = with_files();
     nas.sh("mkdir big; mv notes big/; ln -s big/notes notes");
@@ -38,6 +39,7 @@ fn a_root_that_is_swapped_for_a_link_while_the_daemon_runs_deletes_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_unfinished_copy_of_the_root_holds_its_deletions_until_the_files_are_fetched_back() {
     let (desk, mut nas, files) = with_files();
     nas.stop();
@@ -58,6 +60,7 @@ fn an_unfinished_copy_of_the_root_holds_its_deletions_until_the_files_are_fetche
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_hold_ends_by_itself_when_the_copy_is_complete() {
     let (desk, mut nas, files) = with_files();
     let dates = |machine: &Machine| machine.sh("stat -c %y notes/letters/* notes/photos/*/*");
@@ -73,6 +76,7 @@ fn a_hold_ends_by_itself_when_the_copy_is_complete() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_backup_that_is_unpacked_into_the_same_directory_undoes_nothing_elsewhere() {
     let (desk, mut nas, _) = with_files();
     nas.sh("cp -a notes backup");
@@ -92,6 +96,7 @@ fn a_backup_that_is_unpacked_into_the_same_directory_undoes_nothing_elsewhere() 
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_root_that_is_removed_file_by_file_deletes_nothing_and_can_be_downloaded_again() {
     let (desk, nas, files) = with_files();
     for path in files.keys() {
@@ -130,6 +135,7 @@ fn a_removal_of_the_root_that_takes_long_in_ignored_files_deletes_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn state_from_before_an_exclusion_does_not_publish_the_deletion_of_the_excluded_files() {
     let (desk, mut nas, files) = with_files();
     nas.stop();
@@ -146,6 +152,7 @@ fn state_from_before_an_exclusion_does_not_publish_the_deletion_of_the_excluded_
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn state_from_before_an_ignore_rule_does_not_publish_the_deletion_of_the_ignored_files() {
     let (mut desk, mut nas, files) = with_files();
     desk.stop();
@@ -168,6 +175,7 @@ fn state_from_before_an_ignore_rule_does_not_publish_the_deletion_of_the_ignored
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn state_that_is_restored_without_the_files_deletes_nothing() {
     let (desk, mut nas, files) = with_files();
     nas.stop();
@@ -219,6 +227,7 @@ fn a_disk_that_is_mounted_over_a_directory_deletes_nothing_that_it_hides() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn files_that_a_later_rule_ignores_can_be_deleted_here_and_return_without_the_rule() {
     let (desk, nas, mut files) = with_files();
     nas.write(".kithignore", "/.kithignore\n2024/\n");
@@ -234,6 +243,7 @@ fn files_that_a_later_rule_ignores_can_be_deleted_here_and_return_without_the_ru
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn excluding_a_directory_while_another_member_renames_it_deletes_nothing() {
     let (desk, nas, files) = with_files();
     desk.sh("mv notes/photos notes/pictures");
@@ -252,6 +262,7 @@ fn excluding_a_directory_while_another_member_renames_it_deletes_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn renaming_many_files_and_undoing_it_at_once_loses_none() {
     let [desk, nas] = sharing(["desk", "nas"]);
     desk.fill("scans", 150);

@@ -19,6 +19,7 @@ fn until_own_files_fit(machine: &Machine, bytes: usize) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_that_grows_in_small_steps_leaves_only_a_few_versions() {
     let [desk, nas] = sharing(["desk", "nas"]);
     desk.write_atomically("mbox", noise(0, 2 * MIB));
@@ -34,6 +35,7 @@ fn a_file_that_grows_in_small_steps_leaves_only_a_few_versions() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_cap_removes_intermediate_versions_and_spares_a_deleted_file() {
     let [desk, nas] = sharing(["desk", "nas"]);
     nas.folder(&["set", "notes", "--history-max", "1MiB"]);
@@ -50,6 +52,7 @@ fn the_cap_removes_intermediate_versions_and_spares_a_deleted_file() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_state_before_a_mass_rewrite_outlasts_the_cap_and_later_rewrites() {
     let [desk, nas] = sharing(["desk", "nas"]);
     nas.folder(&["set", "notes", "--history-max", "4KiB"]);
@@ -117,6 +120,7 @@ fn a_clock_that_is_years_ahead_expires_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_moved_directory_keeps_its_inodes_on_other_machines_and_adds_no_history() {
     let [desk, nas] = sharing(["desk", "nas"]);
     for n in 0..300 {
@@ -138,6 +142,7 @@ fn a_moved_directory_keeps_its_inodes_on_other_machines_and_adds_no_history() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn downloads_that_are_overtaken_or_cancelled_leave_no_partial_files() {
     let [mut desk, mut nas] = stopped(["desk", "nas"]);
     nas.settings.push("pieces.download_bytes_per_second=500000".into());

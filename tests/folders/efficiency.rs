@@ -36,6 +36,7 @@ fn with_insertion(bytes: &[u8]) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn small_files_compress_together_and_a_rename_sends_and_copies_no_content() {
     let [desk, nas] = running(["desk", "nas"]);
     write_similar_files(&desk, 400);
@@ -51,6 +52,7 @@ fn small_files_compress_together_and_a_rename_sends_and_copies_no_content() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn identical_files_that_arrive_together_are_fetched_once() {
     let [desk, nas] = running(["desk", "nas"]);
     (0..5).for_each(|n| desk.write(&format!("copy{n}"), noise(1, MIB + 1)));
@@ -60,6 +62,7 @@ fn identical_files_that_arrive_together_are_fetched_once() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_folder_can_be_waited_for_while_its_index_is_being_read() {
     let [mut desk, nas] = sharing(["desk", "nas"]);
     desk.fill("docs", 1_500);
@@ -70,6 +73,7 @@ fn a_folder_can_be_waited_for_while_its_index_is_being_read() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_shared_file_is_compressed_unless_the_sender_has_turned_that_off() {
     let text = String::from_iter((0..100_000).map(|line| format!("line {line} of the log\n")));
     for (compression, expected) in [(true, 0..text.len() / 5), (false, text.len()..usize::MAX)] {
@@ -86,6 +90,7 @@ fn a_shared_file_is_compressed_unless_the_sender_has_turned_that_off() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn insertions_appends_and_rewritten_pages_send_little_to_every_member() {
     let [desk, nas, lap] = sharing(["desk", "nas", "lap"]);
     let all = [&desk, &nas, &lap];
@@ -110,6 +115,7 @@ fn insertions_appends_and_rewritten_pages_send_little_to_every_member() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_delta_transfer_survives_a_crash_of_the_receiver() {
     let [mut desk, mut nas] = sharing(["desk", "nas"]);
     let old = noise(1, 4 * MIB);
@@ -130,6 +136,7 @@ fn a_delta_transfer_survives_a_crash_of_the_receiver() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_small_edit_overtakes_many_large_files() {
     let [mut desk, mut nas] = stopped(["desk", "nas"]);
     desk.settings.push("pieces.upload_bytes_per_second=200000".into());
@@ -155,6 +162,7 @@ fn a_small_edit_overtakes_many_large_files() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_that_cannot_be_read_does_not_hold_back_its_bundle() {
     let [mut desk, mut nas] = stopped(["desk", "nas"]);
     desk.drop_privileges();

@@ -3,6 +3,7 @@
 use super::machine::{mentions, noise, share, sharing, stopped, sync};
 
 #[test]
+#[ignore = "full: slow"]
 fn exclusions_follow_a_renamed_parent_on_any_device() {
     let [desk, lap] = sharing(["desk", "lap"]);
     lap.sh("mkdir -p notes/media/films notes/media/private");
@@ -25,6 +26,7 @@ fn exclusions_follow_a_renamed_parent_on_any_device() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_small_edit_passes_a_large_transfer_at_the_lowest_speed() {
     let [mut desk, mut nas] = stopped(["desk", "nas"]);
     desk.limit_uploads(100);

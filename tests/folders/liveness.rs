@@ -9,6 +9,7 @@ use crate::folders::machine::{
 use crate::folders::mounts::Disk;
 
 #[test]
+#[ignore = "full: slow"]
 fn changes_that_a_locked_directory_refused_arrive_once_it_is_unlocked() {
     let [mut desk, mut nas] = stopped(["desk", "nas"]);
     nas.drop_privileges();
@@ -26,6 +27,7 @@ fn changes_that_a_locked_directory_refused_arrive_once_it_is_unlocked() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_folder_recovers_after_each_kind_of_disk_operation_has_failed() {
     let operations = [
         "open",
@@ -66,6 +68,7 @@ fn a_folder_recovers_after_each_kind_of_disk_operation_has_failed() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn oversized_unreadable_and_special_files_are_named_and_block_nothing() {
     let [mut desk, mut nas] = stopped(["desk", "nas"]);
     desk.drop_privileges();
@@ -85,6 +88,7 @@ fn oversized_unreadable_and_special_files_are_named_and_block_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_that_never_stops_growing_arrives_in_some_state_and_blocks_nothing() {
     let [desk, nas] = sharing(["desk", "nas"]);
     let mut recording = File::create(desk.path("recording")).expect("made");
@@ -99,6 +103,7 @@ fn a_file_that_never_stops_growing_arrives_in_some_state_and_blocks_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_download_moves_to_another_member_when_its_source_hangs() {
     let [mut desk, mut nas, mut lap] = stopped(["desk", "nas", "lap"]);
     lap.settings.push("pieces.download_bytes_per_second=1000000".into());
@@ -115,6 +120,7 @@ fn a_download_moves_to_another_member_when_its_source_hangs() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn members_with_different_rules_become_up_to_date() {
     let [desk, nas, lap] = running(["desk", "nas", "lap"]);
     for (machine, rule) in [(&desk, "*.o"), (&nas, "cache/"), (&lap, "*\n!/readme")] {
@@ -172,6 +178,7 @@ fn a_disk_that_refuses_timestamps_takes_files_and_changes_no_date_elsewhere() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn adding_a_directory_again_after_the_state_was_lost_gives_advice_that_works() {
     let [mut desk, nas] = running(["desk", "nas"]);
     desk.fill("docs", 2);

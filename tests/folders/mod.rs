@@ -101,6 +101,7 @@ fn wait_same(nodes: &[Node]) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn what_is_saved_on_one_machine_is_on_the_others_as_it_was() {
     let nodes = linked(&["desk", "nas", "lap"]);
     let dir = notes(&nodes[0]);
@@ -144,6 +145,7 @@ fn what_is_saved_on_one_machine_is_on_the_others_as_it_was() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_folder_is_not_up_to_date_while_a_large_file_in_it_is_being_written() {
     let nodes = linked(&["desk", "nas"]);
     shared(&nodes);
@@ -161,6 +163,7 @@ fn a_folder_is_not_up_to_date_while_a_large_file_in_it_is_being_written() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn who_was_away_catches_up_and_both_versions_of_a_conflict_stay() {
     let mut nodes = linked(&["desk", "nas"]);
     shared(&nodes);
@@ -189,6 +192,7 @@ fn who_was_away_catches_up_and_both_versions_of_a_conflict_stay() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_folder_that_is_not_there_counts_as_nothing_deleted() {
     let nodes = linked(&["desk", "nas"]);
     shared(&nodes);

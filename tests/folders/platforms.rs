@@ -22,6 +22,7 @@ fn with_disk(profile: &str) -> [Machine; 2] {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_fat_disk_brings_no_file_back_makes_no_conflict_and_changes_no_attributes() {
     let [desk, mut lap] = with_disk("fat");
     desk.sh("cd notes; for name in deleted edited script lower; do printf $name > $name; done");
@@ -40,6 +41,7 @@ fn a_fat_disk_brings_no_file_back_makes_no_conflict_and_changes_no_attributes() 
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn quick_saves_of_equal_length_arrive_from_a_disk_that_rounds_times_up() {
     let [desk, lap] = with_disk("fat");
     for text in ["1", "2", "3"] {
@@ -49,6 +51,7 @@ fn quick_saves_of_equal_length_arrive_from_a_disk_that_rounds_times_up() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_late_write_to_a_replaced_file_is_kept_although_its_id_has_changed() {
     let [desk, lap] = with_disk("smb");
     desk.write("report", "first");
@@ -78,6 +81,7 @@ fn self_test(dir: &Path, env: &[(&str, &str)], result: &str) -> (Option<i32>, St
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_self_test_passes_inside_a_folder_and_leaves_the_real_node_alone() {
     let [desk, lap] = sharing(["desk", "lap"]);
     let state = desk.node().state.to_str().unwrap();
@@ -106,6 +110,7 @@ fn the_self_test_passes_on_exfat_and_folder_add_names_the_same_limits() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_self_test_names_the_guarantee_that_is_broken() {
     let dir = TempDir::new().unwrap();
     let faults = dir.path().join("faults");

@@ -14,6 +14,7 @@ fn mode(machine: &Machine, path: &str) -> u32 {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn state_and_configuration_inside_a_folder_are_neither_sent_nor_overwritten() {
     let [mut desk, mut nas] = stopped(["desk", "nas"]);
     desk.sh("mkdir -pm 700 notes/var/kith notes/etc/network; ln -s notes/var/kith state");
@@ -36,6 +37,7 @@ fn state_and_configuration_inside_a_folder_are_neither_sent_nor_overwritten() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_history_of_a_former_folder_that_is_moved_into_a_folder_is_not_synced() {
     let [desk, nas] = sharing(["desk", "nas"]);
     desk.sh(
@@ -47,6 +49,7 @@ fn the_history_of_a_former_folder_that_is_moved_into_a_folder_is_not_synced() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn rules_apply_to_files_that_are_written_with_them_and_to_files_of_other_members() {
     let [desk, nas] = sharing(["desk", "nas"]);
     for n in 0..5 {
@@ -63,6 +66,7 @@ fn rules_apply_to_files_that_are_written_with_them_and_to_files_of_other_members
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_rules_of_a_folder_arrive_before_a_joining_member_publishes_anything() {
     let [desk, lap] = running(["desk", "lap"]);
     desk.write(".kithignore", "*.pem\n");
@@ -75,6 +79,7 @@ fn the_rules_of_a_folder_arrive_before_a_joining_member_publishes_anything() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn rules_mean_what_they_mean_to_git_in_each_encoding_of_notepad() {
     let rules = "ключ\r\nbuild/\r\n!build/keep\r\n{a,b}\r\nv[[:digit:]]\r\n/.kithignore\r\n";
     let utf16 = |bytes: fn(u16) -> [u8; 2]| {
@@ -97,6 +102,7 @@ fn rules_mean_what_they_mean_to_git_in_each_encoding_of_notepad() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn rules_that_cannot_be_read_stop_the_folder_until_they_are_repaired() {
     let [mut desk, mut nas] = stopped(["desk", "nas"]);
     desk.drop_privileges();
@@ -118,6 +124,7 @@ fn rules_that_cannot_be_read_stop_the_folder_until_they_are_repaired() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_member_that_deletes_the_rules_gets_no_file_that_they_ignored_here() {
     let [mut desk, guest] = running(["desk", "guest"]);
     desk.write(".kithignore", "private/\n");
@@ -245,6 +252,7 @@ fn public_copies_of_private_files_stay_synced_when_their_parent_is_renamed_on_a_
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn rules_that_go_missing_here_publish_no_file_that_they_ignored() {
     for while_stopped in [false, true] {
         let [mut desk, guest] = running(["desk", "guest"]);
@@ -268,6 +276,7 @@ fn rules_that_go_missing_here_publish_no_file_that_they_ignored() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn permissions_do_not_widen_when_files_and_directories_are_replaced() {
     let [desk, nas] = sharing(["desk", "nas"]);
     desk.sh(
@@ -308,6 +317,7 @@ fn setgid_and_default_acls_grant_reading_and_no_more_under_the_umask_of_the_syst
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn neither_syncing_nor_restoring_follows_a_link_out_of_the_folder() {
     let [desk, nas] = sharing(["desk", "nas"]);
     desk.fill("docs", 2);

@@ -3,6 +3,7 @@
 use crate::folders::machine::{column, running, share, sharing, stopped};
 
 #[test]
+#[ignore = "full: slow"]
 fn the_age_of_a_change_that_is_only_here_survives_a_crash() {
     let [mut desk, mut nas] = sharing(["desk", "nas"]);
     nas.stop();
@@ -21,6 +22,7 @@ fn the_age_of_a_change_that_is_only_here_survives_a_crash() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn only_unreadable_paths_that_should_be_synced_are_a_problem() {
     let [mut desk, mut nas] = stopped(["desk", "nas"]);
     nas.drop_privileges();
@@ -40,6 +42,7 @@ fn only_unreadable_paths_that_should_be_synced_are_a_problem() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_wait_names_the_open_offers() {
     let [desk, nas, _lap] = running(["desk", "nas", "lap"]);
     share(&[&desk, &nas]);

@@ -13,6 +13,7 @@ fn free(machine: &Machine, path: &str) -> Done {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_deepest_rule_wins_down_to_one_file_and_after_a_restart() {
     let [nas, mut lap] = sharing(["nas", "lap"]);
     lap.folder(&["exclude", "notes/a", "notes/b"]);
@@ -36,6 +37,7 @@ fn the_deepest_rule_wins_down_to_one_file_and_after_a_restart() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_that_is_saved_outside_the_selection_is_synced_or_reported() {
     let [nas, lap] = on_demand(["nas", "lap"], &[("a/old", b"old"), ("a/both", b"theirs")]);
     lap.write("a/new", "new");
@@ -62,6 +64,7 @@ fn a_file_that_is_saved_outside_the_selection_is_synced_or_reported() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_gives_way_to_a_directory_that_is_on_demand_and_fetches_none_of_it() {
     let [nas, lap] = on_demand(["nas", "lap"], &[("a/1", b"1"), ("a/b/2", b"2")]);
     lap.write("a", "a file");
@@ -71,6 +74,7 @@ fn a_file_gives_way_to_a_directory_that_is_on_demand_and_fetches_none_of_it() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_include_does_not_bring_back_what_was_deleted_meanwhile() {
     let [nas, lap] = sharing(["nas", "lap"]);
     // The members' entries then come before the end of the scan.
@@ -88,6 +92,7 @@ fn an_include_does_not_bring_back_what_was_deleted_meanwhile() {
 
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "full: slow"]
 fn a_selected_path_may_begin_with_the_folders_name_and_have_any_bytes_but_not_be_ignored() {
     use std::os::unix::ffi::OsStrExt;
 
@@ -103,6 +108,7 @@ fn a_selected_path_may_begin_with_the_folders_name_and_have_any_bytes_but_not_be
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_directory_that_joins_again_says_what_it_still_excludes() {
     let [nas, lap] = sharing(["nas", "lap"]);
     lap.folder(&["exclude", "notes/private"]);
@@ -112,6 +118,7 @@ fn a_directory_that_joins_again_says_what_it_still_excludes() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn deleting_or_renaming_on_a_device_on_demand_touches_only_what_it_has() {
     let [nas, lap] =
         on_demand(["nas", "lap"], &[("a/1", b"1"), ("a/2", b"2"), ("b/1", b"3"), ("b/2", b"4")]);
@@ -126,6 +133,7 @@ fn deleting_or_renaming_on_a_device_on_demand_touches_only_what_it_has() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn included_files_stay_synced_when_the_exclusion_around_them_is_renamed() {
     let [nas, mut lap] = sharing(["nas", "lap"]);
     lap.write("all/old/trip/tram", "shared");
@@ -147,6 +155,7 @@ fn included_files_stay_synced_when_the_exclusion_around_them_is_renamed() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_that_is_moved_into_an_excluded_path_is_reported_and_not_freed() {
     let [nas, lap] = sharing(["nas", "lap"]);
     nas.write("inbox/tram", "Lisbon");
@@ -162,6 +171,7 @@ fn a_file_that_is_moved_into_an_excluded_path_is_reported_and_not_freed() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn files_that_are_there_before_a_folder_is_joined_on_demand_stay_and_are_synced() {
     let [nas, lap] = running(["nas", "lap"]);
     [&nas, &lap].iter().for_each(|machine| machine.write("a/copied", "same"));
@@ -176,6 +186,7 @@ fn files_that_are_there_before_a_folder_is_joined_on_demand_stay_and_are_synced(
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_paused_folder_frees_nothing_then_or_later_and_freeing_everything_raises_no_alert() {
     let [nas, lap] = sharing(["nas", "lap"]);
     nas.fill("a", 120);
@@ -196,6 +207,7 @@ fn a_paused_folder_frees_nothing_then_or_later_and_freeing_everything_raises_no_
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_member_that_renames_an_included_directory_raises_no_alert() {
     let [nas, lap] = on_demand(["nas", "lap"], &[]);
     nas.fill("trip", 60);
@@ -210,6 +222,7 @@ fn a_member_that_renames_an_included_directory_raises_no_alert() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn free_removes_only_unchanged_files_that_a_member_has_on_its_disk() {
     let [nas, mut lap] = sharing(["nas", "lap"]);
     nas.fill("old/deep", 300);
@@ -247,6 +260,7 @@ fn free_removes_only_unchanged_files_that_a_member_has_on_its_disk() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn neither_an_absent_member_nor_one_that_has_excluded_a_file_counts_as_its_copy() {
     let [mut nas, desk, lap] = sharing(["nas", "desk", "lap"]);
     nas.fill("a", 2);
@@ -266,6 +280,7 @@ fn neither_an_absent_member_nor_one_that_has_excluded_a_file_counts_as_its_copy(
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn members_that_free_at_the_same_time_keep_a_copy() {
     let [nas, lap] = sharing(["nas", "lap"]);
     nas.fill("a", 600);
@@ -280,6 +295,7 @@ fn members_that_free_at_the_same_time_keep_a_copy() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn state_from_before_a_free_deletes_nothing() {
     let [nas, mut lap] = sharing(["nas", "lap"]);
     nas.fill("a", 3);
@@ -340,6 +356,7 @@ fn a_members_own_directory_is_not_freed_through_a_mount_whoever_else_has_a_copy(
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_free_that_a_crash_has_interrupted_is_finished_by_the_next() {
     let [nas, lap] = sharing(["nas", "lap"]);
     nas.write("old/a", "text");
@@ -379,6 +396,7 @@ fn damage_that_a_free_finds_is_reported_on_both_sides_and_repaired_by_an_include
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_that_a_member_has_changed_since_its_exclusion_stays_and_says_so() {
     let [nas, lap] = sharing(["nas", "lap"]);
     nas.write("plan", "first");
@@ -392,6 +410,7 @@ fn a_file_that_a_member_has_changed_since_its_exclusion_stays_and_says_so() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_pause_stops_a_free_and_leaves_no_litter() {
     let [nas, lap] = sharing(["nas", "lap"]);
     nas.fill("a", 2);

@@ -44,6 +44,7 @@ pub fn assert_refused(done: Done, why: &str) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_offer_survives_restarts_and_nothing_is_written_before_it_is_accepted() {
     let [mut desk, mut lap] = running(["desk", "lap"]);
     desk.add(&[]);
@@ -70,6 +71,7 @@ fn an_offer_survives_restarts_and_nothing_is_written_before_it_is_accepted() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_offer_can_be_declined_withdrawn_and_made_again_with_more_access() {
     let [desk, lap] = running(["desk", "lap"]);
     desk.add(&[]);
@@ -101,6 +103,7 @@ fn an_offer_can_be_declined_withdrawn_and_made_again_with_more_access() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn accepting_publishes_no_existing_directory_and_equal_names_stay_apart() {
     let [desk, nas, lap] = running(["desk", "nas", "lap"]);
     lap.write("diary", "private");
@@ -120,6 +123,7 @@ fn accepting_publishes_no_existing_directory_and_equal_names_stay_apart() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_offer_can_be_accepted_without_publishing_what_git_ignores() {
     let [desk, lap] = running(["desk", "lap"]);
     desk.add(&[]);
@@ -133,6 +137,7 @@ fn an_offer_can_be_accepted_without_publishing_what_git_ignores() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn without_a_member_list_access_cannot_be_taken_back() {
     let [desk, lap] = sharing(["desk", "lap"]);
     assert_refused(desk.try_folder(&["unshare", "notes", "--with", "lap"]), "member list");
@@ -145,6 +150,7 @@ fn without_a_member_list_access_cannot_be_taken_back() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_writer_that_rejoins_read_only_stays_a_reader_after_a_restart() {
     let [mut desk, mut lap] = sharing(["desk", "lap"]);
     lap.folder(&["leave", "notes"]);
@@ -159,6 +165,7 @@ fn a_writer_that_rejoins_read_only_stays_a_reader_after_a_restart() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_banned_member_leaves_the_status_and_does_not_block_a_wait() {
     let [desk, nas, lap] = sharing(["desk", "nas", "lap"]);
     desk.node().tell(&["ban", &lap.id]);
@@ -169,6 +176,7 @@ fn a_banned_member_leaves_the_status_and_does_not_block_a_wait() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_admin_restricts_excludes_and_readmits_a_member_on_all_machines() {
     let [desk, nas, lap] = sharing(["desk", "nas", "lap"]);
     enable_list(&desk, &[&nas, &lap]);
@@ -198,6 +206,7 @@ fn an_admin_restricts_excludes_and_readmits_a_member_on_all_machines() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_machine_that_replaces_another_is_offered_its_folders() {
     let [desk, mut lap] = sharing(["desk", "lap"]);
     enable_list(&desk, &[&lap]);

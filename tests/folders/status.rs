@@ -49,6 +49,7 @@ with open('notes/db', 'r+b') as file, mmap.mmap(file.fileno(), 0) as mapped:
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_change_through_one_hard_link_arrives_under_every_name() {
     let [desk, nas] = sharing(["desk", "nas"]);
     desk.sh(
@@ -76,6 +77,7 @@ fn saves_of_equal_length_within_one_tick_of_a_coarse_clock_all_arrive() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_change_in_a_directory_that_has_just_arrived_is_found() {
     let [desk, nas] = sharing(["desk", "nas"]);
     for n in 0..10 {
@@ -119,6 +121,7 @@ fn folders_are_polled_and_say_so_on_a_network_disk_and_beyond_the_watch_limit() 
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn directories_that_are_moved_out_give_their_watches_back() {
     let [desk, nas] = sharing(["desk", "nas"]);
     let count = format!("cat /proc/{}/fdinfo/* | grep -c '^inotify wd' || true", desk.node().pid());
@@ -131,6 +134,7 @@ fn directories_that_are_moved_out_give_their_watches_back() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_offline_member_is_listed_with_its_backlog_and_last_contact_across_restarts() {
     let [mut desk, mut lap] = sharing(["desk", "lap"]);
     lap.stop();
@@ -154,6 +158,7 @@ fn an_offline_member_is_listed_with_its_backlog_and_last_contact_across_restarts
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_member_that_cannot_store_a_file_is_shown_as_behind() {
     let [desk, nas] = sharing(["desk", "nas"]);
     nas.fail_disk("1000 write");
@@ -167,6 +172,7 @@ fn a_member_that_cannot_store_a_file_is_shown_as_behind() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn wait_does_not_succeed_before_a_transfer_ends_so_the_original_can_be_deleted_after_it() {
     let [mut phone, mut nas] = stopped(["phone", "nas"]);
     nas.settings.push("pieces.download_bytes_per_second=1000000".into());
@@ -188,6 +194,7 @@ fn wait_does_not_succeed_before_a_transfer_ends_so_the_original_can_be_deleted_a
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn wait_times_out_when_the_daemon_hangs() {
     let [desk] = running(["desk"]);
     desk.node().signal("STOP");
@@ -198,6 +205,7 @@ fn wait_times_out_when_the_daemon_hangs() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_command_without_a_timeout_ends_when_the_daemon_hangs() {
     let [desk] = running(["desk"]);
     desk.node().signal("STOP");
@@ -208,6 +216,7 @@ fn a_command_without_a_timeout_ends_when_the_daemon_hangs() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_paused_folder_shows_its_options_and_nothing_that_it_cannot_know() {
     let [desk, laptop] = running(["desk", "laptop"]);
     desk.fill("site", 1);
@@ -223,6 +232,7 @@ fn a_paused_folder_shows_its_options_and_nothing_that_it_cannot_know() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn local_changes_on_a_receive_only_copy_are_shown_on_both_sides_until_they_are_reverted() {
     let [desk, mirror] = running(["desk", "mirror"]);
     desk.fill("site", 3);
@@ -245,6 +255,7 @@ fn local_changes_on_a_receive_only_copy_are_shown_on_both_sides_until_they_are_r
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_stopped_folder_appears_in_status_doctor_events_and_metrics() {
     let [desk] = running(["desk"]);
     desk.add(&[]);
@@ -265,6 +276,7 @@ fn a_stopped_folder_appears_in_status_doctor_events_and_metrics() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_damaged_index_is_reported_and_the_files_stay() {
     let [desk, mut nas] = sharing(["desk", "nas"]);
     desk.fill("docs", 2);

@@ -36,6 +36,7 @@ fn desktop(device: &Device) -> Receiver<Vec<u8>> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_last_report_of_a_device_that_is_off_comes_through_another_that_learns_nothing_of_the_folder()
 {
     let (mut laptop, mut nas) = pair();
@@ -109,7 +110,7 @@ fn the_owner_is_told_once_across_restarts_and_can_mute() {
 }
 
 #[test]
-#[ignore = "system: waits for a quarter of a minute"]
+#[ignore = "full: slow"]
 fn the_only_other_device_going_off_without_a_word_is_no_problem() {
     let (mut laptop, nas) = pair();
     laptop.node.take().unwrap().kill();

@@ -121,6 +121,7 @@ async fn give(peer: &mut Hostile, request: u64, content: &[u8]) -> std::io::Resu
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn a_block_that_nobody_asked_for_ends_the_link() {
     let target = Target::start(&[]);
     for len in [1, BLOCK_BYTES] {
@@ -143,6 +144,7 @@ async fn a_block_that_nobody_asked_for_ends_the_link() {
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn what_is_not_held_is_denied_and_a_request_used_twice_ends_the_link() {
     let target = Target::start(&[]);
     let mut hostile = Hostile::linked(target.node.addr).await;
@@ -172,7 +174,7 @@ async fn what_is_not_held_is_denied_and_a_request_used_twice_ends_the_link() {
 }
 
 #[tokio::test]
-#[ignore = "system: takes long"]
+#[ignore = "full: slow"]
 async fn floods_of_questions_and_tales_about_files_change_nothing() {
     let target = Target::start(&[]);
     let path = target.node.home.path().join("film");
@@ -245,6 +247,7 @@ fn a_liar_is_named_and_the_file_comes_right_from_the_others() {
 
 /// With each of these manifests, a careless node would write outside the directory, or to a forbidden path.
 #[test]
+#[ignore = "full: slow"]
 fn a_manifest_with_evil_names_or_sizes_writes_nothing() {
     let target = Target::start(&[]);
     let (_, good) = sample("aaaaaaaa", 3);
@@ -310,6 +313,7 @@ fn listing(target: &Target) -> Vec<String> {
 
 /// A holder that does not answer, or sends very slowly, only costs time.
 #[test]
+#[ignore = "full: slow"]
 fn a_holder_that_never_gives_is_passed_over() {
     let target = Target::start(&[]);
     let (content, manifest) = sample("film", 4 * MIB);
@@ -361,6 +365,7 @@ async fn asked(target: &Target) -> (Hostile, FileId, u64) {
 
 /// If the node closes the link in the middle of a block, the sender still receives the reason.
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn a_giver_that_is_closed_upon_in_the_middle_of_a_block_hears_why() {
     let target = Target::start(&[]);
     let (mut giver, file, request) = asked(&target).await;
@@ -391,6 +396,7 @@ async fn a_giver_that_is_closed_upon_in_the_middle_of_a_block_hears_why() {
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn a_giver_of_single_bytes_is_closed_upon() {
     let target = Target::start(&[]);
     let (mut giver, file, request) = asked(&target).await;
@@ -406,6 +412,7 @@ async fn a_giver_of_single_bytes_is_closed_upon() {
 
 /// Pongs have to wait behind the block, so the bytes of the block must count as a sign of life.
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn a_giver_on_a_slow_path_is_not_silent_while_its_bytes_come() {
     let target = Target::start(&[]);
     let (mut giver, file, request) = asked(&target).await;
@@ -430,6 +437,7 @@ async fn a_giver_on_a_slow_path_is_not_silent_while_its_bytes_come() {
 
 /// All links share one Exchange, so requests are accepted at a limited rate.
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn a_flood_of_asks_is_read_no_faster_than_its_budget() {
     const ASKS: u64 = 3 * 4096;
     // The client answers no heartbeats, and a busy machine may take long for all requests.
@@ -465,6 +473,7 @@ async fn a_flood_of_asks_is_read_no_faster_than_its_budget() {
 
 /// A peer that requests pieces without reading them must neither fill the node's memory nor delay others.
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn a_taker_that_does_not_read_holds_up_nobody() {
     let target = Target::start(&[]);
     let path = target.node.home.path().join("film");

@@ -277,6 +277,7 @@ fn history_heard(peer: &FolderPeer) -> Vec<Listed> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_truncated_padded_or_oversized_folder_frame_ends_the_link() {
     let shared = Shared::start();
     let framed = |body: &[u8]| [&(body.len() as u32).to_be_bytes(), body].concat();
@@ -309,6 +310,7 @@ fn a_truncated_padded_or_oversized_folder_frame_ends_the_link() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_decompression_bomb_ends_the_link_and_takes_no_memory() {
     let shared = Shared::start();
     let bomb = compress(&vec![0; 256 << 20], 1).expect("it shrinks");
@@ -338,6 +340,7 @@ fn a_decompression_bomb_ends_the_link_and_takes_no_memory() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_peer_without_the_ticket_learns_nothing_and_changes_nothing() {
     let shared = Shared::start();
     let mut peer = shared.peer(Role::Stranger, serving(PLANTED));
@@ -361,6 +364,7 @@ fn a_peer_without_the_ticket_learns_nothing_and_changes_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_read_only_member_gets_current_files_only_and_changes_nothing() {
     let shared = Shared::start();
     let folder = shared.folder;
@@ -381,6 +385,7 @@ fn a_read_only_member_gets_current_files_only_and_changes_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_writer_can_read_nothing_that_is_ignored_private_or_outside() {
     let shared = Shared::start();
     let folder = shared.folder;
@@ -421,6 +426,7 @@ fn a_writer_can_read_nothing_that_is_ignored_private_or_outside() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_writer_can_write_nothing_that_is_ignored_private_or_outside() {
     let shared = Shared::start();
     let mut peer = shared.peer(Role::Writer, serving(PLANTED));
@@ -439,6 +445,7 @@ fn a_writer_can_write_nothing_that_is_ignored_private_or_outside() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_writer_cannot_reach_through_a_link() {
     let shared = Shared::start();
     let mut peer = shared.peer(Role::Writer, serving(PLANTED));
@@ -464,6 +471,7 @@ fn a_writer_cannot_reach_through_a_link() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn invalid_versions_and_sizes_are_ignored_and_extreme_ones_lose_no_later_edit() {
     let shared = Shared::start();
     let mut peer = shared.peer(Role::Writer, serving(PLANTED));
@@ -502,6 +510,7 @@ fn invalid_versions_and_sizes_are_ignored_and_extreme_ones_lose_no_later_edit() 
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn content_that_does_not_match_its_hash_never_appears() {
     let shared = Shared::start();
     let wrong: Answer = Box::new(|frame| match frame {
@@ -529,6 +538,7 @@ fn content_that_does_not_match_its_hash_never_appears() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_member_that_never_answers_blocks_no_other_file_and_is_replaced_as_a_source() {
     let shared = Shared::start();
     let mute = shared.peer(Role::Writer, silent());
@@ -553,7 +563,7 @@ fn a_member_that_never_answers_blocks_no_other_file_and_is_replaced_as_a_source(
 }
 
 #[test]
-#[ignore = "system: takes long"]
+#[ignore = "full: slow"]
 fn a_history_that_never_ends_does_not_block_a_restore() {
     let shared = Shared::start();
     let after = |cursor: &Cursor| match cursor {
@@ -575,6 +585,7 @@ fn a_history_that_never_ends_does_not_block_a_restore() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_history_that_lies_restores_nothing_outside_and_nothing_from_a_read_only_member() {
     let shared = Shared::start();
     let absolute = at(shared.node(), "outside/new").display().to_string();
@@ -597,7 +608,7 @@ fn a_history_that_lies_restores_nothing_outside_and_nothing_from_a_read_only_mem
 }
 
 #[test]
-#[ignore = "system: takes long"]
+#[ignore = "full: slow"]
 fn floods_of_every_folder_frame_change_nothing() {
     let shared = Shared::start();
     for role in [Role::Stranger, Role::Reader, Role::Writer] {

@@ -17,6 +17,7 @@ fn framed(len: u32, rest: &[u8]) -> Vec<u8> {
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn bytes_that_are_no_hello_end_the_connection() {
     let target = Target::start(&[]);
     let ping = encode(&Frame::Beat(HeartbeatMessage::Ping { sent_us: 1, rtt_us: 1, root: 1 }))
@@ -48,6 +49,7 @@ async fn bytes_that_are_no_hello_end_the_connection() {
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn hellos_that_lie_are_refused() {
     let target = Target::start(&[]);
     let other = Key::new();
@@ -92,6 +94,7 @@ async fn hellos_that_lie_are_refused() {
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn nothing_may_come_before_ready_and_no_second_hello_after() {
     let target = Target::start(&[]);
     let mut hostile = Hostile::tls(target.node.addr).await;
@@ -112,6 +115,7 @@ async fn nothing_may_come_before_ready_and_no_second_hello_after() {
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn a_hello_may_come_byte_by_byte() {
     let target = Target::start(&[]);
     let mut hostile = Hostile::tls(target.node.addr).await;

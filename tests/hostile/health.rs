@@ -31,6 +31,7 @@ fn report(author: NodeId, kinds: &[Kind]) -> String {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_malformed_report_is_never_ok_and_no_report_says_anything_about_another_device() {
     let cases: [Case; 10] = [
         ("ok", |id| report(id, &[])),

@@ -42,6 +42,7 @@ pub fn links(id: NodeId, ver: Ver, peers: &[NodeId]) -> RecordBody {
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn frames_that_cannot_be_read_end_the_link() {
     let target = Target::start(&[]);
     let too_long = [&65_550_u32.to_be_bytes()[..], &[5; 65_550]].concat();
@@ -58,6 +59,7 @@ async fn frames_that_cannot_be_read_end_the_link() {
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn records_that_are_forged_or_from_the_far_future_change_nothing() {
     let target = Target::start(&[]);
     let mut hostile = Hostile::linked(target.node.addr).await;
@@ -115,6 +117,7 @@ async fn records_that_are_forged_or_from_the_far_future_change_nothing() {
 
 /// Each invented node has a key and claims links with the attacker and the target.
 #[test]
+#[ignore = "full: slow"]
 fn thousands_of_invented_nodes_are_bounded_and_go_with_the_liar() {
     let target = Target::start(&["network.graph.nodes_max=2000"]);
     let target_id: NodeId = target.node.id.parse().expect("an id");
@@ -148,6 +151,7 @@ fn thousands_of_invented_nodes_are_bounded_and_go_with_the_liar() {
 
 /// Nodes without a real link may be known, but never count as alive.
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn nodes_that_are_only_talked_about_are_not_alive() {
     let target = Target::start(&[]);
     let mut hostile = Hostile::linked(target.node.addr).await;
@@ -178,6 +182,7 @@ async fn nodes_that_are_only_talked_about_are_not_alive() {
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn floods_of_heartbeats_and_questions_crowd_nobody_out() {
     let target = Target::start(&[]);
     let mut hostile = Hostile::linked(target.node.addr).await;
@@ -200,6 +205,7 @@ async fn floods_of_heartbeats_and_questions_crowd_nobody_out() {
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn floods_of_casts_and_digests_crowd_nobody_out() {
     let target = Target::start(&[]);
     let mut hostile = Hostile::linked(target.node.addr).await;
@@ -248,6 +254,7 @@ async fn deaf(target: &Target) -> Hostile {
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn a_peer_that_never_reads_is_let_go_and_costs_little() {
     let target = Target::start(&["network.link.stalled_timeout=1"]);
     let deaf = deaf(&target).await;
@@ -262,7 +269,7 @@ async fn a_peer_that_never_reads_is_let_go_and_costs_little() {
 }
 
 #[tokio::test]
-#[ignore = "system: takes long"]
+#[ignore = "full: slow"]
 async fn a_banned_peer_that_never_reads_cannot_keep_its_connection() {
     let target = Target::start(&[
         "network.link.stalled_timeout=300",

@@ -147,12 +147,13 @@ fn alone<T>(life: impl Future<Output = T>) -> T {
 }
 
 #[test]
-#[ignore = "system: takes long"]
+#[ignore = "full: slow"]
 fn hostile_packets_are_dropped_and_honest_letters_arrive() {
     flooded(&[], packets_in_all());
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn hostile_packets_that_are_all_opened_are_dropped_as_well() {
     let budgets = ["relay.packets_per_second=1000000", "relay.packets_per_second_per_link=1000000"];
     flooded(&budgets, packets_in_all() / 3);
@@ -220,6 +221,7 @@ fn flooded(settings: &[&str], count: u64) {
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn a_packet_of_any_other_length_ends_the_link() {
     let target = Target::start(&[]);
     let lengths = [
@@ -242,6 +244,7 @@ async fn a_packet_of_any_other_length_ends_the_link() {
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn messages_about_letters_that_nobody_asked_for_change_nothing() {
     let target = Target::start(&[]);
     let mut hostile = Hostile::linked(target.node.addr).await;

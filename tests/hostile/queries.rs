@@ -124,6 +124,7 @@ async fn malformed_forged_and_replayed_queries_run_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn malformed_tags_are_ignored_and_a_node_without_queries_is_not_waited_for() {
     let mut target = node("target").start();
     let identity = Identity::generate().unwrap();

@@ -22,6 +22,7 @@ fn silent_connections_keep_nobody_out() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_thousand_connections_of_garbage_do_no_harm() {
     let target = Target::start(&[]);
     let mut bytes = [0_u8; 512];
@@ -43,6 +44,7 @@ fn a_thousand_connections_of_garbage_do_no_harm() {
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn a_stranger_behind_tls_that_says_nothing_is_let_go() {
     let target = Target::start(&["network.link.handshake_timeout=1"]);
     let mut silent = Vec::new();
@@ -72,6 +74,7 @@ fn a_node_out_of_descriptors_survives_and_recovers() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn connections_that_come_and_go_cost_nothing() {
     let target = Target::start(&[]);
     let addr = target.node.addr;

@@ -63,7 +63,7 @@ fn passes(seed: u64, steps: u64) -> bool {
     house.save_evidence();
     eprintln!(
         "{}\n\nseed {seed} failed: {}\nlogs and state: {}\n\
-         replay: KITH_HOUSEHOLD_SEEDS={seed} KITH_HOUSEHOLD_STEPS={steps} cargo test --test integration household:: -- --ignored\n",
+         replay: KITH_HOUSEHOLD_SEEDS={seed} KITH_HOUSEHOLD_STEPS={steps} cargo test-optimised --test integration household:: -- --ignored\n",
         house.story.join("\n"),
         panic.downcast_ref::<String>().map_or("see above", String::as_str),
         dir.keep().display(),

@@ -12,6 +12,7 @@ fn texts(at: &Node, args: &[&str]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn messages_that_have_waited_are_shown_in_the_order_of_writing() {
     let mut nodes = cluster(&["alice", "bob"], |_, setup| setup);
     let bob_id = nodes[1].id.clone();

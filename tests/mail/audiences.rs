@@ -51,6 +51,7 @@ fn wait_for_audience(node: &Node, expected: Option<&[&Node]>) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn others_get_a_sent_file_neither_from_its_sender_nor_from_its_recipient() {
     let mut nodes = cluster(&["carol", "bob", "alice"], |_, setup| setup);
     fs::write(notes(&nodes[2]), CONTENT).expect("written");
@@ -74,6 +75,7 @@ fn others_get_a_sent_file_neither_from_its_sender_nor_from_its_recipient() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn send_widens_an_audience_share_opens_it_and_forget_clears_it() {
     let nodes = cluster(&["alice", "bob", "carol"], |_, setup| setup);
     let [alice, bob, carol] = &nodes[..] else { panic!("three nodes") };

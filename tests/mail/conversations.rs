@@ -46,6 +46,7 @@ fn both_sides_of_a_conversation_are_there_after_a_kill() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_node_that_keeps_no_sent_texts_still_sends_them() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup.set("mail.keep_sent=false"));
     let id = push(&nodes[0], "bob", "burn after writing", &[]);
@@ -56,6 +57,7 @@ fn a_node_that_keeps_no_sent_texts_still_sends_them() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn deleted_letters_leave_both_disks_unless_somebody_has_read_them() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup);
     let (alice, bob) = (&nodes[0], &nodes[1]);
@@ -90,6 +92,7 @@ fn deleted_letters_leave_both_disks_unless_somebody_has_read_them() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_letter_at_a_mailbox_is_withdrawn_also_by_a_sender_that_is_killed() {
     let mut nodes = cluster(&["carol", "dave", "alice", "bob"], |_, setup| setup);
     wait_kept_and_known(&nodes[3], 1);

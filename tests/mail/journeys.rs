@@ -6,6 +6,7 @@ use crate::common::{node, text};
 const FIVE: [&str; 5] = ["alice", "bob", "carol", "dave", "erin"];
 
 #[test]
+#[ignore = "full: slow"]
 fn the_same_key_is_the_same_letter() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup);
     let first = push(&nodes[0], "bob", "once", &["--id", "invoice-7"]);
@@ -16,6 +17,7 @@ fn the_same_key_is_the_same_letter() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn without_any_relay_it_is_done_as_the_setting_says() {
     let nodes = cluster(&["alice", "bob"], |name, setup| match name {
         "alice" => setup.set("mail.direct_fallback=ask"),
@@ -34,6 +36,7 @@ fn without_any_relay_it_is_done_as_the_setting_says() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn who_does_not_volunteer_is_on_no_path() {
     let nodes = cluster(&FIVE, |name, setup| match name {
         "carol" => setup.set("relay.volunteer=false"),
@@ -50,6 +53,7 @@ fn who_does_not_volunteer_is_on_no_path() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_node_that_joins_later_is_written_to_at_once() {
     let nodes = cluster(&["alice", "bob", "carol"], |_, setup| setup);
     let dave = node("dave").joins(nodes[0].addr).start();

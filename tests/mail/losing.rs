@@ -13,6 +13,7 @@ fn texts(count: usize) -> impl Iterator<Item = String> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn relays_are_killed_while_letters_are_under_way() {
     let mut nodes = cluster(&SEVEN, |_, setup| setup);
     for (i, text) in texts(60).enumerate() {
@@ -46,6 +47,7 @@ fn the_sender_is_killed_right_after_it_acknowledged() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_reader_is_killed_while_letters_come_in() {
     let mut nodes = cluster(&["alice", "carol", "dave", "bob"], |_, setup| setup);
     wait_kept(&nodes[3], 3);
@@ -66,6 +68,7 @@ fn the_reader_is_killed_while_letters_come_in() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_frozen_relay_costs_a_moment_and_no_letter() {
     let nodes = cluster(&["alice", "bob", "carol", "dave", "erin"], |_, setup| setup);
     let frozen: &Node = &nodes[2];

@@ -18,6 +18,7 @@ fn unread(reader: &Node) -> u64 {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn what_could_not_be_printed_stays_unread() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup);
     let (alice, bob) = (&nodes[0], &nodes[1]);

@@ -31,6 +31,7 @@ fn send(from: &Node, to: &str, paths: &[&str]) -> String {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_is_sent_with_one_command_and_got_with_one() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup);
     let (alice, bob) = (&nodes[0], &nodes[1]);
@@ -50,6 +51,7 @@ fn a_file_is_sent_with_one_command_and_got_with_one() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn what_cannot_be_sent_is_not_shared_either() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup);
     let notes = file(&nodes[0], "notes.txt", b"the notes");
@@ -67,6 +69,7 @@ fn what_cannot_be_sent_is_not_shared_either() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn files_of_pinned_nodes_come_by_themselves_if_the_settings_say_so() {
     let received = tempfile::tempdir().expect("a directory");
     let set = format!("mail.files_dir={}", received.path().display());

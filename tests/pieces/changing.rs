@@ -7,6 +7,7 @@ use crate::common::wait_or_say;
 use crate::pieces::files::{MIB, begin, cluster, end, file, percent, share, str, wait_transfer};
 
 #[test]
+#[ignore = "full: slow"]
 fn a_changed_file_is_said_to_be_and_never_served_under_its_old_hash() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup);
     let (path, bytes) = file(&nodes[0], "notes", 4 * MIB);
@@ -31,6 +32,7 @@ fn a_changed_file_is_said_to_be_and_never_served_under_its_old_hash() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_on_a_disk_that_was_away_is_given_again_to_those_who_wait() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup);
     let (disk, away) = (nodes[0].home.path().join("disk"), nodes[0].home.path().join("away"));
@@ -53,6 +55,7 @@ fn a_file_on_a_disk_that_was_away_is_given_again_to_those_who_wait() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_that_was_only_touched_is_served_on() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup);
     let (path, bytes) = file(&nodes[0], "notes", 2 * MIB);
@@ -63,6 +66,7 @@ fn a_file_that_was_only_touched_is_served_on() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_that_changes_while_it_is_fetched_leaves_no_wrong_byte() {
     let nodes = cluster(&["alice", "bob", "carol"], |_, setup| {
         setup.set("pieces.upload_bytes_per_second=8388608")

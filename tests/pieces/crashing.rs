@@ -14,6 +14,7 @@ fn slow(setup: Setup) -> Setup {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_receiver_killed_half_way_goes_on_by_itself_and_fetches_little_again() {
     let mut nodes = cluster(&["alice", "bob"], |_, setup| slow(setup));
     let (path, bytes) = file(&nodes[0], "film", 96 * MIB);
@@ -34,6 +35,7 @@ fn a_receiver_killed_half_way_goes_on_by_itself_and_fetches_little_again() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_only_holder_is_killed_and_comes_back_and_the_fetch_goes_on_by_itself() {
     let mut nodes = cluster(&["alice", "bob"], |_, setup| slow(setup));
     let (path, bytes) = file(&nodes[0], "film", 32 * MIB);
@@ -52,6 +54,7 @@ fn the_only_holder_is_killed_and_comes_back_and_the_fetch_goes_on_by_itself() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn one_of_three_holders_is_killed_and_nothing_stalls() {
     let mut nodes = cluster(&["alice", "bob", "carol", "dave"], |_, setup| {
         setup.set("pieces.upload_bytes_per_second=8388608")

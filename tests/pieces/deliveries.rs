@@ -60,6 +60,7 @@ fn downloads(at: &Node) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_changed_or_deleted_file_fails_at_both_ends_and_blocks_no_other() {
     let (laptop, desk) = pair();
     send(&laptop, "cv.txt", b"typo");
@@ -91,6 +92,7 @@ fn a_changed_or_deleted_file_fails_at_both_ends_and_blocks_no_other() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_sender_sees_a_deleted_forgotten_or_declined_file_without_a_download() {
     let (laptop, desk) = pair();
     send(&laptop, "deleted.txt", b"1");
@@ -111,6 +113,7 @@ fn the_sender_sees_a_deleted_forgotten_or_declined_file_without_a_download() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn states_survive_restarts_and_an_offline_sender_is_called_offline() {
     let (laptop, desk) = pair();
     send(&laptop, "cv.txt", b"text");
@@ -134,6 +137,7 @@ fn states_survive_restarts_and_an_offline_sender_is_called_offline() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_download_that_waits_for_its_sender_survives_crashes_until_it_is_stopped_or_done() {
     let (laptop, mut desk) = pair();
     send(&laptop, "stopped.txt", b"1");
@@ -168,6 +172,7 @@ fn a_download_that_waits_for_its_sender_survives_crashes_until_it_is_stopped_or_
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_taken_name_gets_a_number_and_a_file_that_is_sent_again_arrives_again() {
     let (laptop, desk) = pair();
     fs::create_dir(path(&desk, "Downloads")).unwrap();
@@ -192,6 +197,7 @@ fn a_taken_name_gets_a_number_and_a_file_that_is_sent_again_arrives_again() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn send_waits_until_the_file_is_received_fails_or_times_out() {
     let (laptop, desk) = pair();
     let waiting = |name: &str| {
@@ -222,6 +228,7 @@ fn send_waits_until_the_file_is_received_fails_or_times_out() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn receive_returns_when_the_sender_goes_away_and_the_download_continues_when_it_is_back() {
     let (laptop, desk) =
         paired(node("laptop").set("pieces.upload_bytes_per_second=100000").start());
@@ -242,6 +249,7 @@ fn receive_returns_when_the_sender_goes_away_and_the_download_continues_when_it_
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_unusable_download_directory_is_named_with_the_file() {
     let laptop = node("laptop").start();
     let desk = node("desk").set("pieces.dir=/dev/null/in").joins(laptop.addr).start();
@@ -253,6 +261,7 @@ fn an_unusable_download_directory_is_named_with_the_file() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn receive_finds_a_file_behind_more_messages_than_one_page_holds() {
     let (laptop, desk) = pair();
     send(&laptop, "report.txt", b"important");
@@ -269,6 +278,7 @@ fn receive_finds_a_file_behind_more_messages_than_one_page_holds() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_that_was_received_and_deleted_is_released_at_both_ends() {
     let (laptop, desk) = pair();
     send(&laptop, "gone.txt", b"one");

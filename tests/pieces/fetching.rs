@@ -42,6 +42,7 @@ fn a_file_arrives_as_it_was_and_is_shared_again() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_directory_arrives_with_everything_in_it() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup);
     let dir = nodes[0].home.path().join("album");
@@ -65,6 +66,7 @@ fn a_directory_arrives_with_everything_in_it() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn small_and_empty_files_arrive_too() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup);
     for (name, len) in [("nothing", 0), ("byte", 1), ("exact", MIB), ("more", MIB + 1)] {
@@ -76,6 +78,7 @@ fn small_and_empty_files_arrive_too() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn four_fetch_at_once_and_share_among_themselves() {
     let slow = |label: &str, setup: crate::common::Setup| match label {
         // Alice's upload rate is limited, so four downloads from alice alone would take four times as long as one.
@@ -108,6 +111,7 @@ fn four_fetch_at_once_and_share_among_themselves() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_nobody_has_is_waited_for() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup);
     let (path, bytes) = file(&nodes[0], "late", MIB);
@@ -123,6 +127,7 @@ fn a_file_nobody_has_is_waited_for() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn what_is_there_already_is_not_overwritten_unless_told_to() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup);
     let (path, bytes) = file(&nodes[0], "film", MIB);
@@ -138,6 +143,7 @@ fn what_is_there_already_is_not_overwritten_unless_told_to() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_daemon_without_a_state_directory_shares_and_fetches() {
     let alice = node("alice").in_memory().start();
     let bob = node("bob").in_memory().joins(alice.addr).start();
@@ -148,6 +154,7 @@ fn a_daemon_without_a_state_directory_shares_and_fetches() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn what_was_fetched_and_deleted_is_fetched_again_when_it_is_wanted() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup);
     let (path, bytes) = file(&nodes[0], "film", 2 * MIB);
@@ -162,6 +169,7 @@ fn what_was_fetched_and_deleted_is_fetched_again_when_it_is_wanted() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_same_file_is_got_to_two_places_at_once() {
     let nodes =
         cluster(&["alice", "bob"], |_, setup| setup.set("pieces.upload_bytes_per_second=8388608"));
@@ -190,6 +198,7 @@ fn received(node: &Node) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_get_that_runs_is_found_again_and_one_to_another_place_does_not_need_it() {
     let nodes =
         cluster(&["alice", "bob"], |_, setup| setup.set("pieces.upload_bytes_per_second=4194304"));

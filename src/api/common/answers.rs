@@ -1,5 +1,6 @@
 //! Functions for handlers: they ask an actor, wait for the disk, or make the answer to a request.
 
+use std::any::Any;
 use std::io;
 
 use actix::{Message, Recipient};
@@ -25,7 +26,10 @@ pub(in crate::api) fn answer<T: Serialize>(body: T) -> Answer<T> {
 pub(in crate::api) async fn on_disk<T: Send + 'static>(
     call: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
-    web::block(call).await.map_err(io::Error::other)?
+    // Without their types, all calls share the code of one task.
+    let call: Box<dyn FnOnce() -> Box<dyn Any + Send> + Send> = Box::new(|| Box::new(call()));
+    let answer = web::block(call).await.map_err(io::Error::other)?;
+    *answer.downcast().expect("the answer of this call")
 }
 
 /// Sends a message to an actor, and waits for the answer. `service` is the name of the actor in errors.

@@ -10,7 +10,6 @@ use actix_web::http::header::{
 };
 use actix_web::{HttpResponse, ResponseError, error::JsonPayloadError};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::resolve_node::NodeLookupError;
 use crate::actors::messages::Refused;
@@ -23,7 +22,8 @@ use crate::text::program::KITH;
 const CANDIDATES_MAX: usize = 8;
 
 /// The kind of an error, for programs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Code {
     /// The request itself is wrong.
@@ -46,7 +46,8 @@ pub enum Code {
 }
 
 /// An error: what has failed, why, and what to do.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Problem {
     /// The kind of error, for programs.
     pub code: Code,
@@ -63,7 +64,8 @@ pub struct Problem {
 }
 
 /// A node, file or message that matches.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Candidate {
     /// Its id in hex digits.
     pub id: String,
@@ -72,18 +74,19 @@ pub struct Candidate {
 }
 
 /// The body of every error response.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ErrorBody {
     /// The error.
     pub error: Problem,
 }
 
 /// The body of every error response.
-#[derive(ToSchema)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[expect(dead_code, reason = "it is shown, never made: a Failure writes the same")]
 pub struct Refusal {
     /// The version of the shape, always 1.
-    #[schema(minimum = 1, maximum = 1)]
+    #[cfg_attr(test, schema(minimum = 1, maximum = 1))]
     schema: u32,
     /// What went wrong, and what to do.
     error: Problem,

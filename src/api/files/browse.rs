@@ -4,7 +4,6 @@ use std::path::Path;
 
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use crate::actors::messages::Refused;
 use crate::api::common::answers::{Answer, answer, on_disk};
@@ -22,7 +21,8 @@ operations! {
 }
 
 /// Response to `GET browse`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Directory {
     /// Its path.
     pub path: String,
@@ -35,7 +35,8 @@ pub struct Directory {
 }
 
 /// A file or directory.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct DirectoryEntry {
     /// Its name.
     pub name: String,
@@ -49,9 +50,10 @@ pub struct DirectoryEntry {
     pub modified_ms: u64,
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct BrowseQuery {
     /// The directory's path, absolute or starting with `~`; the daemon's home directory by default.
     path: Option<String>,

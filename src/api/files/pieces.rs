@@ -9,7 +9,6 @@ use actix_web::http::StatusCode;
 use actix_web::{HttpResponse, web};
 use serde::Deserialize;
 use tokio::time::timeout;
-use utoipa::IntoParams;
 
 use super::deliveries;
 use super::resolve_file;
@@ -150,19 +149,20 @@ async fn transfers(context: web::Data<ApiContext>) -> Answer<Transfers> {
     answer(Transfers { transfers, sent })
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct Wait {
     /// How long to wait for a change of the transfer, milliseconds.
     #[serde(default)]
-    #[param(maximum = 4000)]
+    #[cfg_attr(test, param(maximum = 4000))]
     wait_ms: u64,
 }
 
 /// The path parameter that selects a transfer.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Path)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Path))]
 struct Numbered {
     /// The number of the transfer.
     transfer: TransferId,
@@ -267,8 +267,8 @@ async fn uploaded_copy(context: &ApiContext, file: FileId) -> Result<Option<Path
 }
 
 /// The path parameter that selects a file.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Path)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Path))]
 struct Named {
     /// File id, its first 8 or more digits, or the exact name.
     file: String,

@@ -20,7 +20,6 @@ use actix_web::{HttpRequest, HttpResponse, HttpResponseBuilder, web};
 use bytes::Bytes;
 use futures_util::{Stream, stream};
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use crate::actors::messages::{FoldersWanted, Refused};
 use crate::api::common::answers::{Answer, answer, ask, on_disk};
@@ -110,7 +109,8 @@ operations! {
 }
 
 /// Body of `POST save`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskSave {
     /// The absolute path of the file or directory.
@@ -121,7 +121,8 @@ pub struct AskSave {
 }
 
 /// Response to `POST save`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FileLink {
     /// The path of the link on this server; none if `path` is a directory and `archive` is false.
     pub url: Option<String>,
@@ -151,8 +152,8 @@ fn cannot_read(path: &str, error: &io::Error) -> Failure {
 }
 
 /// The path parameter that selects a link.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Path)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Path))]
 struct Linked {
     /// The last part of the link that `POST save` made.
     key: String,

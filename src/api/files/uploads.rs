@@ -7,7 +7,6 @@ use actix_web::http::StatusCode;
 use actix_web::{HttpResponse, web};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use super::pieces::recipient;
 use crate::actors::messages::{Refused, Share};
@@ -47,7 +46,8 @@ operations! {
 }
 
 /// Body of `POST uploads`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskUpload {
     /// The name of the file, without a directory.
@@ -57,7 +57,8 @@ pub struct AskUpload {
 }
 
 /// Response to `POST uploads` and to each part.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Upload {
     /// The number of the upload.
     pub upload: UploadId,
@@ -68,7 +69,8 @@ pub struct Upload {
 }
 
 /// Response to `POST uploads/{upload}/share`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct SharedUpload {
     /// The path of the file on this machine.
     pub path: String,
@@ -87,27 +89,29 @@ fn upload(upload: UploadId, received: u64) -> Upload {
 }
 
 /// The path parameter that selects an upload.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Path)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Path))]
 struct Numbered {
     /// The number of the upload.
     upload: UploadId,
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct PartQuery {
     /// The position in the file where the part begins, in bytes.
     at: u64,
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct ShareQuery {
     /// The recipient, as in `POST share`. Without a recipient, the file becomes public.
-    #[param(max_length = 256)]
+    #[cfg_attr(test, param(max_length = 256))]
     to: Option<String>,
 }
 

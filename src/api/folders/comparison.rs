@@ -2,7 +2,6 @@
 
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use super::content::{find, named_content};
 use super::merge::difference;
@@ -23,7 +22,8 @@ operations! {
 }
 
 /// Response to `GET folders/comparison`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Comparison {
     /// The hunks of a unified diff; empty if the versions are equal, and none if they cannot be
     /// compared. Untrusted text until it is escaped.
@@ -32,9 +32,10 @@ pub struct Comparison {
     pub not_text: Option<String>,
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct ComparisonQuery {
     /// The absolute path of the file. It need not exist on this device.
     path: String,

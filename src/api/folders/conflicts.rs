@@ -5,7 +5,6 @@ use std::io;
 use actix_web::http::StatusCode;
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use super::git::diverged;
 use super::leftovers::FoundFile;
@@ -38,7 +37,8 @@ operations! {
 }
 
 /// Response to `GET folders/conflict`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ConflictSides {
     /// The file under its own name; none if it no longer exists.
     pub current: Option<FoundFile>,
@@ -54,7 +54,8 @@ pub struct ConflictSides {
 }
 
 /// How a conflict is resolved.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Keep {
     /// The file under its own name stays.
@@ -68,7 +69,8 @@ pub enum Keep {
 }
 
 /// Body of `POST folders/resolve`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskResolve {
     /// The absolute path of a conflict copy, or of a file that has exactly one.
@@ -81,7 +83,8 @@ pub struct AskResolve {
 }
 
 /// Response to `POST folders/resolve`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Resolved {
     /// The absolute path of the file.
     pub path: String,
@@ -120,9 +123,10 @@ impl From<Refused> for Unmerged {
     }
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct ConflictQuery {
     /// The absolute path of a conflict copy, or of a file that has exactly one.
     path: String,

@@ -12,7 +12,6 @@ use actix_web::{HttpRequest, HttpResponse, HttpResponseBuilder, web};
 use data_encoding::HEXLOWER;
 use futures_util::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use super::AskAboutFolder;
 use super::listing::list;
@@ -53,15 +52,17 @@ operations! {
 }
 
 /// Response to `POST folders/key`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderKey {
     /// The value of `key` for `GET folders/content`.
     pub key: String,
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct ContentQuery {
     /// The absolute path of the file. It need not exist on this device.
     path: String,

@@ -2,7 +2,6 @@
 
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::actors::messages::{ControlFolder, FolderAction, FolderDone};
 use crate::api::common::answers::{Answer, answer, ask_patiently};
@@ -48,7 +47,8 @@ operations! {
 }
 
 /// Body of the routes that need only a folder.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskAboutFolder {
     /// The folder's name, its absolute path, or the absolute path of anything in it.
@@ -56,7 +56,8 @@ pub struct AskAboutFolder {
 }
 
 /// Body of `POST folders/rescan`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskRescan {
     /// The folder's name, its absolute path, or the absolute path of anything in it.
@@ -67,7 +68,8 @@ pub struct AskRescan {
 }
 
 /// Body of `POST folders/move`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskMoveFolder {
     /// The folder's name, its absolute path, or the absolute path of anything in it.
@@ -77,7 +79,8 @@ pub struct AskMoveFolder {
 }
 
 /// Body of `POST folders/include`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskFolderPath {
     /// The absolute path of a file or directory in a folder.
@@ -85,7 +88,8 @@ pub struct AskFolderPath {
 }
 
 /// Body of `POST folders/set`. A missing option stays as it is.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskFolderOptions {
     /// The folder's name, its absolute path, or the absolute path of anything in it.
@@ -105,7 +109,8 @@ pub struct AskFolderOptions {
 }
 
 /// Response of the routes that act on a folder.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderResult {
     /// The folder's name.
     pub name: String,

@@ -3,7 +3,6 @@
 use actix_web::http::StatusCode;
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::control::{FolderResult, act};
 use super::freeing::{Freed, free};
@@ -34,7 +33,8 @@ operations! {
 }
 
 /// Body of `POST folders/revert`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskRevert {
     /// The folder's name or its absolute path.
@@ -51,7 +51,8 @@ pub struct AskRevert {
 }
 
 /// Response to `POST folders/revert`: what is discarded, or would be in a dry run.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Reverted {
     /// The folder, and the number of changes.
     #[serde(flatten)]
@@ -62,7 +63,8 @@ pub struct Reverted {
 }
 
 /// Body of `POST folders/exclude`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskExclude {
     /// The absolute path of a file or directory in a folder.
@@ -73,7 +75,8 @@ pub struct AskExclude {
 }
 
 /// Response to `POST folders/exclude`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Excluded {
     /// The folder.
     #[serde(flatten)]

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use actix_web::http::StatusCode;
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use super::list::described;
 use super::lookup::find;
@@ -35,7 +34,8 @@ operations! {
 }
 
 /// Response to `GET folders/files`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderFiles {
     /// The absolute path of the folder.
     pub folder: String,
@@ -46,12 +46,13 @@ pub struct FolderFiles {
     /// The number of matching entries on all pages.
     pub total: u64,
     /// The value of `after` for the next page; null on the last page.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     pub next: Option<String>,
 }
 
 /// A file, directory or symbolic link in a synced folder.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderEntry {
     /// Its name.
     pub name: String,
@@ -68,7 +69,8 @@ pub struct FolderEntry {
 }
 
 /// The type of an entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum FolderEntryKind {
     /// A regular file.
@@ -79,9 +81,10 @@ pub enum FolderEntryKind {
     Symlink,
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct FilesQuery {
     /// The folder's name or path.
     folder: String,

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::FolderMember;
 use super::list::labelled;
@@ -14,7 +13,8 @@ use crate::api::common::context::ApiContext;
 use crate::api::common::failure::Failure;
 
 /// The local files that an exclusion has removed, and those that stay.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Freed {
     /// Number of removed files.
     pub files: u64,
@@ -33,12 +33,13 @@ pub struct Freed {
     /// The members that could not be asked.
     pub unasked: Vec<UnaskedMember>,
     /// Why not all files were looked at, if they were not.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     pub stopped: Option<String>,
 }
 
 /// Files of which one member has the only confirmed copy.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct SingleCopy {
     /// The member.
     #[serde(flatten)]
@@ -48,7 +49,8 @@ pub struct SingleCopy {
 }
 
 /// A local file that was not removed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct KeptFile {
     /// Its path in the folder.
     pub path: String,

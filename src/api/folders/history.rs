@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use super::content::{content_id, media_type};
 use super::list::labelled;
@@ -46,7 +45,8 @@ operations! {
 }
 
 /// Body of `POST folders/restore`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskRestore {
     /// The absolute path of a file, a directory or a whole folder. It need not exist.
@@ -70,7 +70,8 @@ pub struct AskRestore {
 }
 
 /// Response to `POST folders/restore`: the result, or the plan in a dry run.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Restored {
     /// When the restored version was replaced or deleted, Unix milliseconds; the latest time if there are several, 0
     /// if there is none.
@@ -129,7 +130,8 @@ fn one() -> u64 {
 }
 
 /// A path that could not be restored.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct RestoreFailure {
     /// The path in the folder.
     pub path: String,
@@ -138,7 +140,8 @@ pub struct RestoreFailure {
 }
 
 /// What a version is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum VersionKind {
     /// A file.
@@ -150,7 +153,8 @@ pub enum VersionKind {
 }
 
 /// A version of a path.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct PathVersion {
     /// The path in the folder.
     pub path: String,
@@ -181,7 +185,8 @@ pub struct PathVersion {
 }
 
 /// Response to `GET folders/versions`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderVersions {
     /// The versions that can be restored now, by path and then newest first; at most 1,000.
     pub versions: Vec<PathVersion>,
@@ -192,14 +197,16 @@ pub struct FolderVersions {
 }
 
 /// Response to `GET folders/log`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderLog {
     /// The changes, newest first.
     pub changes: Vec<FolderChange>,
 }
 
 /// One line of a folder's change log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderChange {
     /// When the change reached this node, Unix milliseconds.
     pub at_ms: u64,
@@ -275,9 +282,10 @@ fn selection(ask: &AskRestore) -> Result<Select, Failure> {
     }
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct VersionsQuery {
     /// The absolute path of a file or directory in a folder. It need not exist.
     path: String,
@@ -300,9 +308,10 @@ async fn folder_versions(
     })
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct LogQuery {
     /// A folder's name, or an absolute path: only changes at or below it are listed. All folders by default.
     folder: Option<String>,

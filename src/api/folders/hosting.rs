@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use actix_web::web;
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::FolderMember;
 use super::list::labelled;
@@ -41,7 +40,8 @@ operations! {
 }
 
 /// A folder that this node stores without being able to read it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct HostedReplica {
     /// The folder's id, 32 hex digits.
     pub id: String,
@@ -81,7 +81,8 @@ pub struct HostedReplica {
 
 /// A folder that a replaced device had, and that so far only an encrypted replica can give to its
 /// successor.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct InheritedFolder {
     /// The folder's id, 32 hex digits.
     pub id: String,
@@ -92,7 +93,8 @@ pub struct InheritedFolder {
 }
 
 /// Body of `POST folders/hosted/set`. A missing value stays as it is.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskHostedPolicy {
     /// The folder's id.
@@ -109,7 +111,8 @@ pub struct AskHostedPolicy {
 }
 
 /// Body of `POST folders/hosted/purge`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskPurgeHosted {
     /// The folder's id.
@@ -122,14 +125,16 @@ pub struct AskPurgeHosted {
 }
 
 /// Response to `POST folders/hosted/purge`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct HostedPurged {
     /// The size of the versions.
     pub bytes: u64,
 }
 
 /// Body of `POST folders/hosted/leave`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskLeaveHosted {
     /// The folder's id.

@@ -2,7 +2,6 @@
 
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use crate::actors::messages::LeftoversWanted;
 use crate::api::common::answers::{Answer, answer, ask_patiently};
@@ -20,7 +19,8 @@ operations! {
 }
 
 /// Response to `GET folders/leftovers`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Leftovers {
     /// Versions that lost a conflict, sorted by path.
     pub conflicts: Vec<LostVersion>,
@@ -37,7 +37,8 @@ impl Leftovers {
 }
 
 /// A version that lost a conflict, and the version that won.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct LostVersion {
     /// The version that lost. It is kept as a file beside the winner.
     pub lost: FoundFile,
@@ -46,7 +47,8 @@ pub struct LostVersion {
 }
 
 /// A file on this machine.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FoundFile {
     /// Its path.
     pub path: String,
@@ -60,7 +62,8 @@ pub struct FoundFile {
 }
 
 /// A file in the trash of a folder.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct TrashedFile {
     /// The path that it had. `POST folders/restore` with this path restores it.
     pub path: String,
@@ -77,9 +80,10 @@ impl From<folders::FoundFile> for FoundFile {
     }
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct OfFolder {
     /// The absolute path of the folder.
     folder: String,

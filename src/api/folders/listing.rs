@@ -6,7 +6,6 @@ use actix_web::http::StatusCode;
 use actix_web::web;
 use data_encoding::BASE64URL_NOPAD;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use super::content::{content_id, media_type};
 use super::list::labelled;
@@ -43,10 +42,11 @@ operations! {
 }
 
 /// Response to `GET folders/listing`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderListing {
     /// The absolute path of the folder; null for an offer.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     pub folder: Option<String>,
     /// The listed path, relative to the folder.
     pub dir: String,
@@ -59,22 +59,23 @@ pub struct FolderListing {
     /// The size of those on this device.
     pub here_bytes: u64,
     /// The value of `after` for the next page; null on the last page.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     pub next: Option<String>,
     /// The devices whose files may be missing. This one can be among them.
     pub unasked: Vec<UnaskedMember>,
     /// With `to`, the space that is usable there; null if that is unknown.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     pub free_bytes: Option<u64>,
 }
 
 /// A file, directory or symbolic link that this device or a member has.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ListedEntry {
     /// Its path relative to the folder.
     pub relative: String,
     /// Its absolute path on this device, where it need not exist; null for an offer.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     pub path: Option<String>,
     /// Its type.
     pub kind: FolderEntryKind,
@@ -95,17 +96,18 @@ pub struct ListedEntry {
     /// The members that have listed it.
     pub holders: Vec<FolderMember>,
     /// The version of a file, for `GET folders/content`; null if it is not in an index.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     pub content: Option<String>,
     /// The media type of a file that a browser may show inline; null for all others.
-    #[schema(required)]
+    #[cfg_attr(test, schema(required))]
     pub media_type: Option<String>,
     /// Whether it is a conflict copy.
     pub conflict: bool,
 }
 
 /// How much of an entry is on this device.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Here {
     /// All that is listed.
@@ -117,7 +119,8 @@ pub enum Here {
 }
 
 /// Whether this device syncs an entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum SyncRule {
     /// All of it is synced, although it may not have arrived yet.
@@ -133,7 +136,8 @@ pub enum SyncRule {
 }
 
 /// A member that has not helped with a request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct UnaskedMember {
     /// The member.
     #[serde(flatten)]
@@ -143,7 +147,8 @@ pub struct UnaskedMember {
 }
 
 /// The order of the files in a listing.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 enum Sort {
     #[default]
@@ -152,9 +157,10 @@ enum Sort {
     Newest,
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct ListingQuery {
     /// A folder's name, or an absolute path in it, which need not exist on this device.
     folder: Option<String>,
@@ -165,7 +171,7 @@ struct ListingQuery {
     /// Lists the entries at any depth whose names contain this text, ignoring case.
     search: Option<String>,
     /// The order of files; by name unless it is given.
-    #[param(inline)]
+    #[cfg_attr(test, param(inline))]
     sort: Option<Sort>,
     /// The value of `next` from the previous page.
     after: Option<String>,

@@ -2,7 +2,6 @@
 
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::actors::messages::{AddFolder, LeaveFolder};
 use crate::api::common::answers::{Answer, answer, ask_patiently};
@@ -27,7 +26,8 @@ operations! {
 }
 
 /// Body of `POST folders`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskFolder {
     /// The absolute path of the directory.
@@ -53,7 +53,8 @@ pub struct AskFolder {
 }
 
 /// Response to `POST folders`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct AddedFolder {
     /// The ticket with which other nodes join the folder.
     pub ticket: String,
@@ -63,7 +64,8 @@ pub struct AddedFolder {
 }
 
 /// Body of `POST folders/leave`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskLeaveFolder {
     /// The name of the folder, or its path.
@@ -71,7 +73,8 @@ pub struct AskLeaveFolder {
 }
 
 /// Response to `POST folders/leave`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct LeftFolder {
     /// The path of the folder. Its files are still there.
     pub path: String,

@@ -195,6 +195,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "full: slow"]
     fn the_search_for_a_common_version_ends() {
         let text = |mark: &str| String::from_iter((0..40).map(|n| format!("{n}\n{mark:1000}\n")));
         assert_eq!(rebuild(&[text("a"), text("b")], content(&text("c"))), None);

@@ -4,7 +4,6 @@
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::shapes::{
     Folder, FolderAccess, FolderState, FolderStop, MemberPresence, MemberProgress, PathAction,
@@ -22,7 +21,8 @@ use crate::text::program::{KITH, PROGRAM};
 use crate::text::{ITEMS_NAMED, first_few, in_shell, quantity};
 
 /// What a notice is about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum NoticeKind {
     /// The folder has stopped.
@@ -79,7 +79,8 @@ pub enum NoticeKind {
 }
 
 /// Something that a user should know about a folder.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderNotice {
     /// What it is about.
     pub kind: NoticeKind,
@@ -95,7 +96,8 @@ pub struct FolderNotice {
 }
 
 /// A remedy for a notice.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderFix {
     /// The route below `folders/` that applies it.
     pub action: FixAction,
@@ -116,7 +118,8 @@ pub struct FolderFix {
 }
 
 /// The action of a remedy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum FixAction {
     /// `POST folders/confirm`

@@ -6,7 +6,6 @@ use actix_web::http::StatusCode;
 use actix_web::web;
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::FolderMember;
 use super::hosting;
@@ -48,7 +47,8 @@ operations! {
 }
 
 /// A folder that another node offers to this one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderOffer {
     /// The folder's id, 32 hex digits.
     pub id: String,
@@ -72,7 +72,8 @@ pub struct FolderOffer {
 }
 
 /// The size of an offered folder.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct OfferedSize {
     /// Number of files.
     pub files: u64,
@@ -83,7 +84,8 @@ pub struct OfferedSize {
 }
 
 /// Body of `POST folders/accept`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskAccept {
     /// The offer's name, its id, or the first 8 or more digits of its id.
@@ -118,7 +120,8 @@ pub struct AskAccept {
 }
 
 /// A path that is included or excluded.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SelectedPath {
     /// The path, relative to the folder.
@@ -128,7 +131,8 @@ pub struct SelectedPath {
 }
 
 /// Body of `POST folders/accept-all`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskAcceptAll {
     /// The absolute path of the directory in which each folder gets a new one; the daemon's home directory by default.
@@ -146,7 +150,8 @@ pub struct AskAcceptAll {
 }
 
 /// Body of `POST folders/decline`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskDecline {
     /// The offer's name, its id, or the first 8 or more digits of its id.
@@ -154,14 +159,16 @@ pub struct AskDecline {
 }
 
 /// Response to `POST folders/accept` and `POST folders/accept-all`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct AcceptedFolders {
     /// The result for each offer.
     pub folders: Vec<AcceptedFolder>,
 }
 
 /// The result of accepting one offer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct AcceptedFolder {
     /// The offer.
     pub offer: FolderOffer,

@@ -6,7 +6,6 @@ use actix_web::web;
 use data_encoding::HEXLOWER;
 use futures_util::future::try_join_all;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::list::current;
 use super::lookup::find;
@@ -37,7 +36,8 @@ operations! {
 }
 
 /// What only a replica has, among the members of a folder. The numbers are its own claims.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ReplicaDetails {
     /// Its size; none if it has never answered.
     pub bytes: Option<u64>,
@@ -58,7 +58,8 @@ pub struct ReplicaDetails {
 }
 
 /// Body of `POST folders/replicas`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskReplicas {
     /// The folder's name or path.
@@ -74,7 +75,8 @@ pub struct AskReplicas {
 }
 
 /// What to do with a replica.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ReplicaAction {
     /// Check all checksums, decrypt a sample, and repair damage.
@@ -94,7 +96,8 @@ pub enum ReplicaAction {
 }
 
 /// Response to `POST folders/replicas`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ReplicaResults {
     /// The folder's name.
     pub name: String,
@@ -103,7 +106,8 @@ pub struct ReplicaResults {
 }
 
 /// The result for one replica.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ReplicaResult {
     /// Its id.
     pub id: HexId,
@@ -119,7 +123,8 @@ pub struct ReplicaResult {
 }
 
 /// What a verification has found.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ReplicaVerified {
     /// Number of current files that are not empty.
     pub files: u64,

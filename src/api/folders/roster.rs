@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::{IntoParams, ToSchema};
 
 use super::list::{described, labelled};
 use super::lookup::find_by;
@@ -26,15 +25,16 @@ operations! {
 }
 
 /// Query of `GET folders/members`.
-#[derive(Debug, Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct MembersQuery {
     /// The folder's name, or its path as `GET folders` lists it.
     folder: String,
 }
 
 /// Response to `GET folders/members`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderParticipants {
     /// The folder's name.
     pub name: String,
@@ -43,7 +43,8 @@ pub struct FolderParticipants {
 }
 
 /// A node that has a folder, is offered it, or is excluded from it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderParticipant {
     /// Its id.
     pub id: HexId,
@@ -60,7 +61,8 @@ pub struct FolderParticipant {
 }
 
 /// The state of an offer, as its sender knows it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum OfferState {
     /// It is not delivered yet.

@@ -1,7 +1,6 @@
 //! The status of synced folders as JSON. Paths, labels and reasons are untrusted text until they are escaped.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::hosting::HostedReplica;
 use super::notices::FolderNotice;
@@ -10,7 +9,8 @@ use super::replicas::ReplicaDetails;
 use crate::api::shapes::HexId;
 
 /// Response to `GET folders`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Folders {
     /// The folders, sorted by id.
     pub folders: Vec<Folder>,
@@ -26,7 +26,8 @@ pub struct Folders {
 }
 
 /// What a node may do in a folder.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum FolderAccess {
     /// It receives and makes changes.
@@ -58,7 +59,8 @@ impl FolderAccess {
 
 /// The state of a folder on this node. Whether other members are behind is in `members`. `alone` means that no
 /// member is connected, `missing` that it has stopped, and `held` that changes wait to be confirmed or reverted.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum FolderState {
     /// The daemon is scanning the directory, or files that have just changed.
@@ -79,7 +81,8 @@ pub enum FolderState {
 }
 
 /// A synced folder.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Folder {
     /// Its name on this node.
     pub name: String,
@@ -205,7 +208,8 @@ pub struct Folder {
 }
 
 /// How well a folder would survive the loss of this device.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderSafety {
     /// Number of copies that are known to be complete, this device and replicas included.
     pub copies: u32,
@@ -222,7 +226,8 @@ pub struct FolderSafety {
 }
 
 /// Another node that has the folder.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderMember {
     /// Its id.
     pub id: HexId,
@@ -231,7 +236,8 @@ pub struct FolderMember {
 }
 
 /// Why a folder has stopped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum FolderStop {
     /// Its directory or the marker in it is missing: it was moved, removed or unmounted.
@@ -243,7 +249,8 @@ pub enum FolderStop {
 }
 
 /// Another member of a folder, and how far it is behind.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct MemberProgress {
     /// Its id.
     pub id: HexId,
@@ -278,7 +285,8 @@ impl MemberProgress {
 }
 
 /// Whether a member is syncing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum MemberPresence {
     /// It is not reachable, or does not answer for this folder.
@@ -301,7 +309,8 @@ impl MemberPresence {
 }
 
 /// What happened at a path.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum PathAction {
     /// It was created.
@@ -320,7 +329,8 @@ impl PathAction {
 }
 
 /// A change of a path on this machine.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct LocalChange {
     /// The path in the folder.
     pub path: String,
@@ -329,7 +339,8 @@ pub struct LocalChange {
 }
 
 /// Local changes below a directory are held.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderHold {
     /// The directory in the folder, or the damaged file; empty for the whole folder.
     pub path: String,
@@ -338,7 +349,8 @@ pub struct FolderHold {
 }
 
 /// Why local changes are held.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum HoldCause {
     /// The directory is not the one that was indexed: it is a copy, possibly unfinished, or another disk.
@@ -354,7 +366,8 @@ pub enum HoldCause {
 }
 
 /// Many files were deleted or rewritten in a short time. Restoring the folder at `before_ms` undoes that.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct MassChangeAlert {
     /// The last moment before the change, Unix milliseconds.
     pub before_ms: u64,
@@ -369,7 +382,8 @@ pub struct MassChangeAlert {
 }
 
 /// The paths that are as a removed device has left them after its removal. A restore with `removed` undoes that.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ChangesAfterRemoval {
     /// The device.
     pub id: HexId,
@@ -386,7 +400,8 @@ pub struct ChangesAfterRemoval {
 }
 
 /// Why a folder is polled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum PollingReason {
     /// Files have hard links.
@@ -398,7 +413,8 @@ pub enum PollingReason {
 }
 
 /// Disk use of a folder's history. It is not measured while the folder is paused.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderHistory {
     /// Number of stored versions.
     pub versions: u64,

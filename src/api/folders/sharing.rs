@@ -2,7 +2,6 @@
 
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::list::labelled;
 use crate::actors::messages::{ChangeMembers, ChangeSharing, PlanSharing, Refused, SharingPlan};
@@ -38,7 +37,8 @@ operations! {
 }
 
 /// Body of `POST folders/share`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskShareFolder {
     /// The folder's name or path.
@@ -57,7 +57,8 @@ pub struct AskShareFolder {
 }
 
 /// Body of `POST folders/unshare`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskUnshareFolder {
     /// The folder's name or path.
@@ -67,7 +68,8 @@ pub struct AskUnshareFolder {
 }
 
 /// Response to `POST folders/share` and `POST folders/unshare`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderShared {
     /// The folder's name.
     pub name: String,
@@ -76,7 +78,8 @@ pub struct FolderShared {
 }
 
 /// The result for one node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct SharedWith {
     /// Its id.
     pub id: HexId,
@@ -92,7 +95,8 @@ pub struct SharedWith {
 }
 
 /// What sharing or unsharing has done for a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ShareOutcome {
     /// It is offered the folder, now or when it is next online.

@@ -6,7 +6,6 @@ use actix_web::http::StatusCode;
 use actix_web::web;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout_at};
-use utoipa::ToSchema;
 
 use super::control::act;
 use super::progress::{Obstacle, check_running, pending, warnings};
@@ -40,7 +39,8 @@ operations! {
 }
 
 /// Body of `POST folders/wait`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskFolderWait {
     /// The folder's name, or its path as `GET folders` lists it; all folders by default.
@@ -55,7 +55,8 @@ pub struct AskFolderWait {
 }
 
 /// Response to `POST folders/wait`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderWaited {
     /// Whether everything is synced. False after the timeout.
     pub synced: bool,
@@ -64,7 +65,8 @@ pub struct FolderWaited {
 }
 
 /// The result of a wait for one folder. Its texts are untrusted until they are escaped.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderWait {
     /// The folder's name.
     pub name: String,

@@ -1,19 +1,19 @@
 //! The bodies and answers of the routes for forwards and offers.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 /// Body of `POST forward`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskForward {
     /// The port on 127.0.0.1 of this machine; 0 means any free port.
-    #[schema(maximum = 65535)]
+    #[cfg_attr(test, schema(maximum = 65535))]
     pub local: u16,
     /// The other node: id, prefix of an id, or label.
     pub to: String,
     /// The port of the other node.
-    #[schema(minimum = 1)]
+    #[cfg_attr(test, schema(minimum = 1))]
     pub port: u16,
     /// Open the forward again after each restart.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -21,25 +21,28 @@ pub struct AskForward {
 }
 
 /// Body of `POST forward/check`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskForwardCheck {
     /// The other node: id, prefix of an id, or label.
     pub to: String,
     /// The port of the other node.
-    #[schema(minimum = 1)]
+    #[cfg_attr(test, schema(minimum = 1))]
     pub port: u16,
 }
 
 /// Answer to `POST forward/check`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ForwardChecked {
     /// The node's refusal, if it does not offer the port. Null if it does, or if it is offline, slow or too old to say.
     pub refusal: Option<String>,
 }
 
 /// Body of `POST forward/stop`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskForwardStop {
     /// The port on 127.0.0.1 of this machine.
@@ -47,14 +50,16 @@ pub struct AskForwardStop {
 }
 
 /// Answer to `forward` and `forward/stop`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Forwarded {
     /// The port on 127.0.0.1 of this machine.
     pub local: u16,
 }
 
 /// Body of `POST offer`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskOffer {
     /// `22` for a port of this machine, `printer.lan:631` for one of another host, or `8631=printer.lan:631` to offer
@@ -66,7 +71,8 @@ pub struct AskOffer {
 }
 
 /// Answer to `POST offer`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Offered {
     /// The port that other nodes ask for.
     pub port: u16,
@@ -81,7 +87,8 @@ pub struct Offered {
 }
 
 /// Body of `POST offer/stop`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskOfferStop {
     /// The offered port.
@@ -89,14 +96,16 @@ pub struct AskOfferStop {
 }
 
 /// Answer to `POST offer/stop`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct OfferStopped {
     /// The port that is no longer offered.
     pub port: u16,
 }
 
 /// Answer to `GET forwards`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Forwards {
     /// The ports that lead to other nodes, sorted by number.
     pub forwards: Vec<Forward>,
@@ -112,7 +121,8 @@ pub struct Forwards {
 }
 
 /// Where a forward or an offer is defined.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum DefinedIn {
     /// Nowhere: it lasts until the daemon stops.
@@ -125,7 +135,8 @@ pub enum DefinedIn {
 }
 
 /// A port of this machine that leads to another node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Forward {
     /// The port on 127.0.0.1 of this machine.
     pub local: u16,
@@ -150,7 +161,8 @@ pub struct Forward {
 }
 
 /// The connections of `forward -` to one port of another node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct StdioForward {
     /// The label or short id of the other node.
     pub to: String,
@@ -169,7 +181,8 @@ pub struct StdioForward {
 }
 
 /// A port that this node offers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct OfferedPort {
     /// The port that other nodes ask for.
     pub port: u16,
@@ -190,7 +203,8 @@ pub struct OfferedPort {
 }
 
 /// A node that is connected to an offered port.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct OfferClient {
     /// Its id in hex digits.
     pub id: String,

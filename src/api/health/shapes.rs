@@ -1,14 +1,14 @@
 //! Problems and health as JSON. Names and texts are untrusted until they are escaped.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::api::folders::{FolderFix, FolderMember};
 use crate::api::shapes::{HexId, same_variants};
 use crate::health::{Area, Severity, Verdict};
 
 /// How grave a problem is. A note is no problem.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum ProblemSeverity {
     /// Data is at risk, or is not stored.
@@ -27,7 +27,8 @@ impl ProblemSeverity {
 }
 
 /// The view of the web UI that helps with a problem.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 #[allow(missing_docs, reason = "the names of the views")]
 pub enum ProblemArea {
@@ -41,7 +42,8 @@ pub enum ProblemArea {
 }
 
 /// The health of a device. One that is offline, older or silent is never `ok`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum HealthVerdict {
     /// It is online, and reports no problem.
@@ -64,7 +66,8 @@ same_variants!(Area => ProblemArea: Folders, Devices, Messages, Ports, Settings,
 same_variants!(Verdict => HealthVerdict: Ok, Degraded, Unknown);
 
 /// The folder of a problem.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ProblemFolder {
     /// Its name on this device.
     pub name: String,
@@ -73,8 +76,8 @@ pub struct ProblemFolder {
 }
 
 /// A problem of any device, or a note.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = HealthProblem)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = HealthProblem))]
 pub struct Problem {
     /// Eight hex digits. Rows with one cause share them.
     pub id: String,
@@ -138,7 +141,8 @@ impl Problem {
 }
 
 /// The health of a device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct DeviceHealth {
     /// Its id.
     pub id: HexId,
@@ -161,7 +165,8 @@ pub struct DeviceHealth {
 }
 
 /// Response to `GET health`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct NetworkHealth {
     /// The devices, this one first.
     pub devices: Vec<DeviceHealth>,
@@ -170,7 +175,8 @@ pub struct NetworkHealth {
 }
 
 /// Body of `POST problems/mute`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskMute {
     /// The id of a problem, or a kind for all its present problems.
@@ -183,7 +189,8 @@ pub struct AskMute {
 }
 
 /// Response to `POST problems/mute`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Muted {
     /// The problems that were muted or unmuted.
     pub problems: Vec<Problem>,

@@ -6,7 +6,6 @@ use std::time::Duration;
 use actix_web::http::StatusCode;
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::join_info::public_place;
 use crate::actors::messages::{
@@ -36,11 +35,12 @@ const ROUTER_WAIT: Duration = Duration::from_secs(10);
 const OWN_FIRST: usize = 3;
 
 /// Response to `GET invitation` and `POST invitation`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Invitation {
     /// The invitation for `kith join` on another machine. Anyone who has the invitation can join. Without a member
     /// list, it contains the network's secret.
-    #[schema(pattern = "^kithjoin[12][a-z2-7]+$")]
+    #[cfg_attr(test, schema(pattern = "^kithjoin[12][a-z2-7]+$"))]
     pub line: String,
     /// The network's name.
     pub network: String,
@@ -69,7 +69,8 @@ pub struct Invitation {
 }
 
 /// What happens when an invitation that replaces a device is used.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Replacement {
     /// Whether the old device is or was an admin.
     pub was_admin: bool,

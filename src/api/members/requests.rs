@@ -1,12 +1,12 @@
 //! The bodies of requests about the member list.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::api::shapes::HexId;
 
 /// Body of `POST members/accept`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskAcceptList {
     /// The id of the list, as an admin's machine shows it.
@@ -17,7 +17,8 @@ pub struct AskAcceptList {
 }
 
 /// Body of `POST members/add`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskAddMember {
     /// The full id of the node.
@@ -27,7 +28,8 @@ pub struct AskAddMember {
 }
 
 /// Body of `POST members/remove`.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskRemoveMember {
     /// The member's name or id.
@@ -47,7 +49,8 @@ pub struct AskRemoveMember {
 }
 
 /// Body of `POST members/promote` and `POST members/demote`.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskAdmin {
     /// The member's name or id; this node if absent.
@@ -59,7 +62,8 @@ pub struct AskAdmin {
 }
 
 /// Body of `POST members/rename`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskRename {
     /// The member's name or id; this node if absent.
@@ -70,26 +74,28 @@ pub struct AskRename {
 }
 
 /// Response to `POST members/recovery-code`, and body of `POST members/delete-key`.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct RecoveryCode {
     /// The owner key as text. Whoever has it controls the member list.
     pub recovery_code: String,
 }
 
 /// Body of `POST invitation`. All fields need a member list.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskInvitation {
     /// How many machines may join with it; 1 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(minimum = 1)]
+    #[cfg_attr(test, schema(minimum = 1))]
     pub uses: Option<u32>,
     /// Any number of machines may join with it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unlimited: bool,
     /// How long it is valid, in seconds; 24 hours by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(minimum = 1)]
+    #[cfg_attr(test, schema(minimum = 1))]
     pub lifetime_s: Option<u64>,
     /// It never expires.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -113,7 +119,8 @@ pub struct AskInvitation {
 }
 
 /// Body of `POST invitations/revoke`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskRevoke {
     /// The id of the invitation, or its line.

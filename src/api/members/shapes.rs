@@ -1,7 +1,6 @@
 //! The JSON of the member list.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::api::shapes::HexId;
 use crate::members::frame::Rejection;
@@ -12,7 +11,8 @@ use crate::mesh::NodeId;
 use crate::mesh::view::View;
 
 /// Response to `GET members`, and to most changes of the list.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Members {
     /// The id of the list that this node enforces; null without one.
     pub list: Option<String>,
@@ -27,7 +27,8 @@ pub struct Members {
 }
 
 /// A node on the member list.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Member {
     /// Its id.
     pub id: HexId,
@@ -53,7 +54,8 @@ pub struct Member {
 }
 
 /// What a node is to the list.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum MemberRole {
     /// It may invite, rename and remove members.
@@ -65,7 +67,8 @@ pub enum MemberRole {
 }
 
 /// Whether a member enforces the current list.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum ListState {
     /// It has stored every change.
@@ -81,7 +84,8 @@ pub enum ListState {
 }
 
 /// A list that other nodes use.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct OfferedList {
     /// The id of the list.
     pub list: String,
@@ -90,7 +94,8 @@ pub struct OfferedList {
 }
 
 /// Response to `POST members/remove`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct RemovedMember {
     /// The node.
     pub id: HexId,
@@ -122,14 +127,16 @@ pub struct RemovedMember {
 }
 
 /// Response to `GET invitations`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Invitations {
     /// The invitations made on this node, oldest first.
     pub invitations: Vec<IssuedInvitation>,
 }
 
 /// An invitation, without its secret.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct IssuedInvitation {
     /// The id with which to revoke it.
     pub id: String,
@@ -150,7 +157,8 @@ pub struct IssuedInvitation {
 }
 
 /// Whether an invitation can still be used.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum InvitationState {
     /// It can.

@@ -2,7 +2,6 @@
 
 use actix_web::web;
 use serde::Deserialize;
-use utoipa::IntoParams;
 
 use super::correspondents;
 use super::letters::{INBOX_BYTES, bounded, done, typed_digits, unknown};
@@ -50,19 +49,20 @@ const NAMED_MAX: usize = 1000;
 /// Maximum number of characters of a search text.
 const SEARCH_CHARS_MAX: usize = 256;
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct AskConversation {
     /// The field `older` of the last response, to get earlier messages. By default the newest messages are returned.
-    #[param(pattern = "^[0-9]+\\.[0-9]+$")]
+    #[cfg_attr(test, param(pattern = "^[0-9]+\\.[0-9]+$"))]
     before: Option<String>,
     /// Maximum number of messages; 100 by default.
-    #[param(minimum = 1, maximum = 10000)]
+    #[cfg_attr(test, param(minimum = 1, maximum = 10000))]
     limit: Option<usize>,
     /// Returns only the messages of the page that contain this text, ignoring case. A page may then be empty although
     /// `older` is set.
-    #[param(max_length = 256)]
+    #[cfg_attr(test, param(max_length = 256))]
     contains: Option<String>,
 }
 

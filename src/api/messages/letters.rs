@@ -9,7 +9,6 @@ use data_encoding::BASE64;
 use serde::Deserialize;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
-use utoipa::IntoParams;
 
 use super::correspondents;
 use crate::actors::messages::{
@@ -197,16 +196,17 @@ fn shape(context: &ApiContext, letter: &OutLetter) -> Letter {
     Letter::of(letter, view.label(&letter.reader).to_owned())
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct Which {
     /// The id, id prefix, label, IP or `IP:port` of a node. Only messages to that node and the conversation with it are
     /// listed.
-    #[param(max_length = 256)]
+    #[cfg_attr(test, param(max_length = 256))]
     with: Option<String>,
     /// Maximum number of messages; 100 by default.
-    #[param(minimum = 1, maximum = 10000)]
+    #[cfg_attr(test, param(minimum = 1, maximum = 10000))]
     limit: Option<usize>,
 }
 
@@ -245,22 +245,23 @@ async fn letters(context: web::Data<ApiContext>, query: web::Query<Which>) -> An
     })
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct Wait {
     /// How long to wait for a change of the message's state, milliseconds.
     #[serde(default)]
-    #[param(maximum = 4000)]
+    #[cfg_attr(test, param(maximum = 4000))]
     wait_ms: u64,
 }
 
 /// The path parameter that selects a letter.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Path)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Path))]
 struct Lettered {
     /// The id of the message, or its first 8 or more digits.
-    #[param(pattern = "^[0-9a-fA-F]{8,32}$")]
+    #[cfg_attr(test, param(pattern = "^[0-9a-fA-F]{8,32}$"))]
     letter: String,
 }
 
@@ -385,26 +386,27 @@ async fn find(context: &ApiContext, text: &str) -> Result<OutLetter, Failure> {
     }
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct AskInbox {
     /// The id, id prefix, label, IP or `IP:port` of a node. Only messages from that node are returned.
-    #[param(max_length = 256)]
+    #[cfg_attr(test, param(max_length = 256))]
     with: Option<String>,
     /// Whether to only look at the messages, so that other callers still get them. The response then includes messages
     /// that were read before.
     #[serde(default)]
     peek: bool,
     /// Only messages whose `seq` is higher than this number. With this parameter, the response is sorted by `seq`.
-    #[param(format = "uint64")]
+    #[cfg_attr(test, param(format = "uint64"))]
     after: Option<u64>,
     /// Maximum number of messages; 100 by default.
-    #[param(minimum = 1, maximum = 10000)]
+    #[cfg_attr(test, param(minimum = 1, maximum = 10000))]
     limit: Option<usize>,
     /// How long to wait for a message, milliseconds.
     #[serde(default)]
-    #[param(maximum = 4000)]
+    #[cfg_attr(test, param(maximum = 4000))]
     wait_ms: u64,
 }
 

@@ -10,7 +10,6 @@ use bytes::Bytes;
 use futures_util::stream;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
-use utoipa::ToSchema;
 
 use super::commands::named;
 use super::tags::{filter, keyword};
@@ -48,7 +47,8 @@ operations! {
 }
 
 /// Body of `POST query`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskQuery {
     /// The name of the handler.
@@ -71,7 +71,8 @@ pub struct AskQuery {
 }
 
 /// The data of one event in the stream of a query.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(untagged)]
 enum QueryEvent {
     Result(QueryResult),
@@ -79,12 +80,14 @@ enum QueryEvent {
 }
 
 /// The data of the event `whole`: every node has had its result.
-#[derive(Serialize, ToSchema)]
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 struct QueryEnd {}
 
 /// What became of a query at one node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct QueryResult {
     /// The node's id.
     pub id: HexId,
@@ -105,7 +108,8 @@ pub struct QueryResult {
 }
 
 /// The outcome of a query at one node. After `silent` and `interrupted`, the handler may have run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum QueryState {
     /// The handler exited with status 0.

@@ -3,8 +3,8 @@
 use actix_web::http::StatusCode;
 use actix_web::{HttpResponse, web};
 use serde::Deserialize;
+#[cfg(test)]
 use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
-use utoipa::{IntoParams, PartialSchema, ToSchema};
 
 use super::export::ExportFormat;
 use super::tags::filter;
@@ -124,8 +124,8 @@ pub(in crate::api) fn status_of(context: &ApiContext, assessment: &Assessment) -
     }
 }
 
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Query)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Query))]
 struct PeersQuery {
     /// Only the nodes with all these tags, separated by commas: `key=value`, or `key` for any value.
     tag: Option<String>,
@@ -142,19 +142,21 @@ async fn peers(context: web::Data<ApiContext>, query: web::Query<PeersQuery>) ->
     answer(all)
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct GraphQuery {
     /// The format of the response; JSON by default.
-    #[param(inline)]
+    #[cfg_attr(test, param(inline))]
     #[serde(default)]
     format: GraphFormat,
     /// Only the nodes with all these tags, separated by commas: `key=value`, or `key` for any value.
     tag: Option<String>,
 }
 
-#[derive(Default, Deserialize, ToSchema)]
+#[derive(Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 enum GraphFormat {
     #[default]
@@ -185,8 +187,8 @@ async fn graph(
 }
 
 /// The path parameter that selects a node.
-#[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Path)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams), into_params(parameter_in = Path))]
 pub(in crate::api) struct Named {
     /// Id, beginning of an id (8 digits or more), label or `IP:port`.
     pub who: String,
@@ -198,12 +200,13 @@ fn seen(context: &ApiContext, text: &str) -> Result<NodeId, Failure> {
     resolve_node::resolve(text, &known).map_err(|error| Failure::who(text, error))
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct PathQuery {
     /// Whether to also send a probe, which shows the actual path. This takes at most 3 seconds.
-    #[param(inline)]
+    #[cfg_attr(test, param(inline))]
     walk: Option<Flag>,
 }
 
@@ -250,12 +253,13 @@ async fn why(context: web::Data<ApiContext>, named: web::Path<Named>) -> Answer<
     })
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct ConfigQuery {
     /// Whether to include where each value comes from: the defaults, a file, the environment or a flag.
-    #[param(inline)]
+    #[cfg_attr(test, param(inline))]
     origin: Option<Flag>,
 }
 
@@ -268,9 +272,11 @@ enum Flag {
     No,
 }
 
-impl ToSchema for Flag {}
+#[cfg(test)]
+impl utoipa::ToSchema for Flag {}
 
-impl PartialSchema for Flag {
+#[cfg(test)]
+impl utoipa::PartialSchema for Flag {
     fn schema() -> RefOr<Schema> {
         let words = ["true", "false", "1", "0", ""];
         ObjectBuilder::new().schema_type(Type::String).enum_values(Some(words)).into()

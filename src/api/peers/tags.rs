@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::actors::messages::ChangeTags;
 use crate::api::common::answers::{Answer, answer, ask};
@@ -25,14 +24,16 @@ operations! {
 }
 
 /// This node's tags.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct OwnTags {
     /// The values by key.
     pub tags: BTreeMap<String, String>,
 }
 
 /// Body of `POST tags`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct AskTags {
     /// Tags to add or replace, as `key=value`.

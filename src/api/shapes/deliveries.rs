@@ -1,13 +1,13 @@
 //! JSON of the files that were sent in messages.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::{HexFile, HexId, HexLetter, same_variants};
 use crate::pieces::deliveries;
 
 /// Response to `GET deliveries`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Deliveries {
     /// The files that this node has sent, oldest first.
     pub sent: Vec<Delivery>,
@@ -18,7 +18,8 @@ pub struct Deliveries {
 }
 
 /// One file in one message.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Delivery {
     /// The recipient of a sent file, or the sender of an incoming file.
     pub with: HexId,
@@ -51,7 +52,8 @@ pub struct Delivery {
 }
 
 /// The state of a file that was sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum DeliveryState {
     /// The recipient does not have it, and is not downloading it.
@@ -79,7 +81,8 @@ impl DeliveryState {
 same_variants!(deliveries::DeliveryState => DeliveryState: Waiting, Transferring, Received, Failed);
 
 /// Body of `POST deliveries/receive`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskReceive {
     /// The sender of the message.

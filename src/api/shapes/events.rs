@@ -1,7 +1,6 @@
 //! Shapes that only the event stream sends: `whole`, `gone`, `folder` and `log`.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::{HexFile, HexId, same_variants};
 use crate::api::folders::{Folder, FolderNotice, FolderState};
@@ -9,11 +8,13 @@ use crate::logs;
 use crate::pieces::event::TransferId;
 
 /// The event `whole`: all initial rows were sent.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Whole {}
 
 /// The event `gone`: a transfer, a file, a node, a link or a folder was removed. Exactly one field is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Gone {
     /// The removed transfer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -33,7 +34,8 @@ pub struct Gone {
 }
 
 /// The event `folder`: the state or the problems of a synced folder have changed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderEvent {
     /// The folder's name.
     pub name: String,
@@ -57,7 +59,8 @@ impl From<&Folder> for FolderEvent {
 }
 
 /// The two ends of a link.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Ends {
     /// The node that opened the connection.
     pub from: HexId,
@@ -66,7 +69,8 @@ pub struct Ends {
 }
 
 /// The event `log`: a log line of level info or above, or a received shout.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct LogLine {
     /// The number of the line in this run of the daemon, from 1; 0 for lines that a client adds itself.
     pub number: u64,
@@ -81,7 +85,8 @@ pub struct LogLine {
 }
 
 /// The level of a log line.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Level {
     /// Something is broken.

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::{HexId, same_variants};
 use crate::actors::messages::{self, ConversationLetter};
@@ -12,9 +11,10 @@ use crate::mail::{LetterId, ParseLetterIdError};
 use crate::mesh::NodeId;
 
 /// The id of a message written as 32 hex digits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(try_from = "String", into = "String")]
-#[schema(value_type = String, pattern = "^[0-9a-f]{32}$")]
+#[cfg_attr(test, schema(value_type = String, pattern = "^[0-9a-f]{32}$"))]
 pub struct HexLetter(pub LetterId);
 
 impl TryFrom<String> for HexLetter {
@@ -31,7 +31,8 @@ impl From<HexLetter> for String {
 }
 
 /// The state of a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum LetterState {
     /// On the disk of this node, and not sent yet.
@@ -67,7 +68,8 @@ same_variants!(rows::LetterState => LetterState: Queued, Sent, Stored, Delivered
 same_variants!(LetterState => rows::LetterState: Queued, Sent, Stored, Delivered, Read, Expired, Failed);
 
 /// A message sent from this node: the response to `GET letters/{letter}`, and a row of [`Letters`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Letter {
     /// Its id.
     pub id: HexLetter,
@@ -133,7 +135,8 @@ impl Letter {
 }
 
 /// Response to `POST letters`. The message is on disk.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Pushed {
     /// The message.
     #[serde(flatten)]
@@ -144,7 +147,8 @@ pub struct Pushed {
 }
 
 /// Response to `GET letters`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Letters {
     /// The messages sent from this node, newest first.
     pub letters: Vec<Letter>,
@@ -153,7 +157,8 @@ pub struct Letters {
 }
 
 /// A summary of the messages from and to one other node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Conversation {
     /// The other node.
     pub with: HexId,
@@ -187,7 +192,8 @@ impl Conversation {
 }
 
 /// Response to `GET conversation/{who}`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Correspondence {
     /// The other node.
     pub with: HexId,
@@ -200,7 +206,8 @@ pub struct Correspondence {
 }
 
 /// A message of a conversation. It has `text` or `body_base64`, or neither if its text is not kept.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Exchanged {
     /// Its id. Messages of different senders may have the same id.
     pub id: HexLetter,
@@ -279,7 +286,8 @@ impl From<ConversationLetter> for Exchanged {
 }
 
 /// Response to `GET inbox`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Inbox {
     /// The messages, oldest first.
     pub letters: Vec<Received>,
@@ -297,7 +305,8 @@ pub struct Inbox {
 }
 
 /// A received message. It has either `text` or `body_base64`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Received {
     /// Its id. Messages of different senders may have the same id.
     pub id: HexLetter,
@@ -347,7 +356,8 @@ impl Received {
 }
 
 /// Response to `GET relays`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Relays {
     /// Whether this node forwards packets for others.
     pub volunteer: bool,
@@ -365,7 +375,8 @@ pub struct Relays {
 }
 
 /// A node, and what this node knows about it as a relay.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Relay {
     /// The node.
     pub id: HexId,
@@ -386,7 +397,8 @@ pub struct Relay {
 }
 
 /// A node that stores messages for this node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Mailbox {
     /// The node.
     pub id: HexId,
@@ -395,7 +407,8 @@ pub struct Mailbox {
 }
 
 /// How many messages this node keeps for offline nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Kept {
     /// Number of offline nodes for which this node stores messages.
     pub readers: u64,
@@ -429,7 +442,8 @@ impl Relays {
 }
 
 /// The event `letter`: a message was received and is on disk.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct CameEvent {
     /// The message.
     pub id: HexLetter,
@@ -441,7 +455,8 @@ pub struct CameEvent {
 
 /// The event `deleted`: messages from or to another node were deleted on this node. Either a user of this node deleted
 /// them, or the other node withdrew them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct DeletedEvent {
     /// The other node.
     pub with: HexId,
@@ -450,7 +465,8 @@ pub struct DeletedEvent {
 }
 
 /// The event `outbox`: the state of a sent message has changed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct OutboxEvent {
     /// The message.
     pub id: HexLetter,
@@ -465,7 +481,8 @@ pub struct OutboxEvent {
 }
 
 /// The event `missed`: this stream was read too slowly, and some events about messages were lost.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Missed {
     /// The number of lost events.
     pub count: u64,

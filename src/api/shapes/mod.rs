@@ -12,7 +12,6 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::actors::messages;
 use crate::mesh::tags::Tags;
@@ -48,10 +47,11 @@ pub(super) use same_variants;
 pub const SCHEMA: u32 = 1;
 
 /// A shape with its version: `"schema": 1`, and then the fields of the shape.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Shaped<T> {
     /// The version of the shape, always 1.
-    #[schema(minimum = 1, maximum = 1)]
+    #[cfg_attr(test, schema(minimum = 1, maximum = 1))]
     pub schema: u32,
     /// The shape itself.
     #[serde(flatten)]
@@ -66,11 +66,10 @@ impl<T> Shaped<T> {
 }
 
 /// A node id written as 64 hex digits.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema,
-)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(try_from = "String", into = "String")]
-#[schema(value_type = String, pattern = "^[0-9a-f]{64}$")]
+#[cfg_attr(test, schema(value_type = String, pattern = "^[0-9a-f]{64}$"))]
 pub struct HexId(pub NodeId);
 
 impl TryFrom<String> for HexId {
@@ -87,7 +86,8 @@ impl From<HexId> for String {
 }
 
 /// The state of a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum NodeState {
     /// A confirmed path leads to it.
@@ -115,7 +115,8 @@ impl NodeState {
 same_variants!(view::NodeState => NodeState: Alive, Suspect, Failed, Unreachable, Left);
 
 /// Whether something needs attention.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Health {
     /// Nothing needs attention.
@@ -125,7 +126,8 @@ pub enum Health {
 }
 
 /// Response to `GET status`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Status {
     /// The id of this node.
     pub id: HexId,
@@ -136,7 +138,7 @@ pub struct Status {
     /// Seconds since the daemon started.
     pub uptime_s: u64,
     /// The addresses on which this node listens for peers.
-    #[schema(value_type = Vec<String>, example = json!(["127.0.0.1:9001"]))]
+    #[cfg_attr(test, schema(value_type = Vec<String>, example = json!(["127.0.0.1:9001"])))]
     pub listen: Vec<SocketAddr>,
     /// The state directory; none if the state is in memory only.
     pub state_dir: Option<String>,
@@ -185,7 +187,8 @@ impl Status {
 }
 
 /// Response to `GET graph`, and the content of `peers.json`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Graph {
     /// The node that made this graph from what it knows.
     #[serde(rename = "self")]
@@ -200,7 +203,8 @@ pub struct Graph {
 }
 
 /// One node of the graph.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Node {
     /// Its id.
     pub id: HexId,
@@ -209,7 +213,7 @@ pub struct Node {
     /// Its state.
     pub state: NodeState,
     /// The addresses that it announces.
-    #[schema(value_type = Vec<String>, example = json!(["127.0.0.1:9001"]))]
+    #[cfg_attr(test, schema(value_type = Vec<String>, example = json!(["127.0.0.1:9001"])))]
     pub addrs: Vec<SocketAddr>,
     /// Unix milliseconds of its last change of state.
     pub since_ms: u64,
@@ -225,7 +229,8 @@ pub struct Node {
 }
 
 /// One link of the graph.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Link {
     /// The node that opened the connection.
     pub from: HexId,
@@ -238,7 +243,8 @@ pub struct Link {
 }
 
 /// Whether both ends list a link.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum LinkState {
     /// Both ends list it.
@@ -281,7 +287,8 @@ impl From<&LinkView> for Link {
 }
 
 /// Response to `GET path/{who}`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Path {
     /// The node that the path leads to.
     pub to: HexId,
@@ -295,7 +302,8 @@ pub struct Path {
 }
 
 /// The result of a probe: a message that records its path to a node and returns.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Walk {
     /// The nodes that the probe passed in order, without this node. The last is the target. Empty if the probe did not
     /// return.
@@ -307,7 +315,8 @@ pub struct Walk {
 }
 
 /// A node that a probe passed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Step {
     /// The node.
     pub id: HexId,
@@ -333,7 +342,8 @@ impl From<Result<messages::TraceReport, messages::Refused>> for Walk {
 }
 
 /// Response to `GET why/{who}`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Why {
     /// The node.
     pub id: HexId,
@@ -346,7 +356,8 @@ pub struct Why {
 }
 
 /// An observation about a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Evidence {
     /// When it was observed, Unix milliseconds.
     pub at_ms: u64,

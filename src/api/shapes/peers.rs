@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
-use utoipa::openapi::schema::SchemaType;
-use utoipa::openapi::{Object, ObjectBuilder, Type};
+#[cfg(test)]
+use utoipa::openapi::{Object, ObjectBuilder, Type, schema::SchemaType};
 
 use super::{HexId, NodeState, same_variants};
 use crate::actors::messages::{LinkPhase, PeerRow};
@@ -17,14 +16,16 @@ use crate::mesh::tags::Tags;
 use crate::mesh::view::{NodeView, View};
 
 /// Response to `GET peers`: all other known nodes, linked or not, sorted by label and id.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Peers {
     /// The peers.
     pub peers: Vec<Peer>,
 }
 
 /// One peer.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Peer {
     /// Its id; none while only an address is known.
     pub id: Option<HexId>,
@@ -35,12 +36,12 @@ pub struct Peer {
     /// The state of this node's link with it.
     pub link: LinkWord,
     /// Which end dialled, if a link is up.
-    #[schema(schema_with = direction)]
+    #[cfg_attr(test, schema(schema_with = direction))]
     pub direction: Option<Direction>,
     /// Round-trip time of the link, microseconds.
     pub rtt_us: Option<u32>,
     /// The address of the link. Without a link, an address that was tried or that the node announces.
-    #[schema(value_type = Option<String>, example = "127.0.0.1:9001")]
+    #[cfg_attr(test, schema(value_type = Option<String>, example = "127.0.0.1:9001"))]
     pub addr: Option<SocketAddr>,
     /// When the link last changed, Unix milliseconds. For an offline node: the last contact, or 0 if there was none.
     /// For any other node without a link: when its state last changed.
@@ -68,7 +69,7 @@ pub struct Peer {
     pub hosts: Vec<String>,
     /// The addresses at which it says that it listens.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schema(value_type = Vec<String>)]
+    #[cfg_attr(test, schema(value_type = Vec<String>))]
     pub listens: Vec<SocketAddr>,
     /// Whether it was reached, but one end has refused the last connection; absent otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -79,6 +80,7 @@ pub struct Peer {
 }
 
 /// The schema of an optional [`Direction`].
+#[cfg(test)]
 fn direction() -> Object {
     let types = SchemaType::from_iter([Type::String, Type::Null]);
     let about = "The direction of the connection, if there is one.";
@@ -88,7 +90,8 @@ fn direction() -> Object {
 }
 
 /// The state of a link.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum LinkWord {
     /// The link is up.

@@ -1,7 +1,6 @@
 //! JSON of files and transfers.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::{Delivery, HexId, same_variants};
 use crate::actors::messages;
@@ -11,9 +10,10 @@ use crate::pieces::event::TransferId;
 use crate::pieces::rows::{self, Bottleneck};
 
 /// A file id written as 64 hex digits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(try_from = "String", into = "String")]
-#[schema(value_type = String, pattern = "^[0-9a-f]{64}$")]
+#[cfg_attr(test, schema(value_type = String, pattern = "^[0-9a-f]{64}$"))]
 pub struct HexFile(pub FileId);
 
 impl TryFrom<String> for HexFile {
@@ -30,7 +30,8 @@ impl From<HexFile> for String {
 }
 
 /// Response to `GET transfers`: the running transfers and the last ended ones, oldest first.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Transfers {
     /// The transfers.
     pub transfers: Vec<Transfer>,
@@ -40,7 +41,8 @@ pub struct Transfers {
 }
 
 /// A share or a download: the response to `GET transfers/{transfer}`, and a row of [`Transfers`].
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Transfer {
     /// Its number, valid until the daemon stops.
     pub transfer: TransferId,
@@ -98,7 +100,8 @@ pub struct Transfer {
 }
 
 /// The kind of a transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
     /// Shares a file.
@@ -108,7 +111,8 @@ pub enum Kind {
 }
 
 /// The phase of a transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
     /// Waits for its turn.
@@ -158,7 +162,8 @@ fn in_words(bottleneck: Bottleneck) -> Option<String> {
 }
 
 /// A peer that has sent pieces of a download.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Source {
     /// The peer.
     pub id: HexId,
@@ -189,7 +194,8 @@ impl From<&rows::SourceRow> for Source {
 }
 
 /// A peer that this node has sent pieces of a file to.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Receiver {
     /// The peer.
     pub id: HexId,
@@ -257,14 +263,16 @@ impl From<&messages::Transfer> for Transfer {
 }
 
 /// Response to `GET pieces`: the files that this node knows, sorted by name.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Pieces {
     /// The files.
     pub pieces: Vec<File>,
 }
 
 /// A file that this node knows.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct File {
     /// Its id.
     pub file_id: HexFile,
@@ -300,7 +308,8 @@ pub struct File {
 }
 
 /// A node that may download a private file.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct AudienceMember {
     /// The node.
     pub id: HexId,

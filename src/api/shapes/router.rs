@@ -3,25 +3,25 @@
 use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
-use utoipa::openapi::schema::SchemaType;
-use utoipa::openapi::{Object, ObjectBuilder, Type};
+#[cfg(test)]
+use utoipa::openapi::{Object, ObjectBuilder, Type, schema::SchemaType};
 
 use super::same_variants;
 use crate::mesh::peers::{Nat, PortError, PortProtocol, RouterPort};
 
 /// The router in front of a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Router {
     /// Its address in the local network.
-    #[schema(value_type = String, example = json!("192.168.1.1"))]
+    #[cfg_attr(test, schema(value_type = String, example = json!("192.168.1.1")))]
     pub addr: IpAddr,
     /// The public address and port that the router forwards to the node; none if it forwards no port.
-    #[schema(value_type = Option<String>, example = json!("203.0.113.7:8100"))]
+    #[cfg_attr(test, schema(value_type = Option<String>, example = json!("203.0.113.7:8100")))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public: Option<SocketAddr>,
     /// The protocol that it understands.
-    #[schema(schema_with = protocol)]
+    #[cfg_attr(test, schema(schema_with = protocol))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protocol: Option<PortProtocol>,
     /// Why it forwards no port.
@@ -33,6 +33,7 @@ pub struct Router {
 }
 
 /// The schema of an optional [`PortProtocol`].
+#[cfg(test)]
 fn protocol() -> Object {
     let types = SchemaType::from_iter([Type::String, Type::Null]);
     let about = "The port mapping protocol that it supports.";
@@ -42,7 +43,8 @@ fn protocol() -> Object {
 }
 
 /// Whether a router changes the ports of a node's connections, according to the node's neighbors.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum NatWord {
     /// No neighbor in another network has reported this node's address yet.
@@ -60,7 +62,8 @@ pub enum NatWord {
 same_variants!(Nat => NatWord: Unknown, None, KeepsPorts, ChangesPorts);
 
 /// Why a router forwards no port.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum PortProblem {
     /// The router answers neither PCP, NAT-PMP nor UPnP.

@@ -48,6 +48,7 @@ async fn until(stream: &mut TcpStream, end: &str) -> String {
 }
 
 #[actix::test]
+#[ignore = "full: slow"]
 async fn a_body_that_does_not_come_is_waited_for_no_longer_than_five_seconds() {
     let fake = Fake::default();
     let addr = serving(&fake).await;
@@ -63,6 +64,7 @@ async fn a_body_that_does_not_come_is_waited_for_no_longer_than_five_seconds() {
 }
 
 #[actix::test]
+#[ignore = "full: slow"]
 async fn a_head_that_does_not_end_is_hung_up_on() {
     let addr = serving(&Fake::default()).await;
     let begun = Instant::now();

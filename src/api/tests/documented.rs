@@ -276,6 +276,7 @@ const NEED_MORE: &[&str] = &[
 ];
 
 #[actix::test]
+#[ignore = "full: slow"]
 async fn answers_and_refusals_look_as_documented() {
     let document = read();
     let mut compared = 0;

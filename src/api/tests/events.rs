@@ -145,6 +145,7 @@ async fn what_changes_in_the_graph_is_told() {
 }
 
 #[actix::test]
+#[ignore = "full: slow"]
 async fn a_large_graph_comes_in_bounded_parts() {
     let (fake, drain) = (Fake::default(), Drain::default());
     let app = init_service(app(context_of(&fake, services(&fake), &drain))).await;
@@ -182,6 +183,7 @@ async fn a_large_graph_comes_in_bounded_parts() {
 }
 
 #[actix::test]
+#[ignore = "full: slow"]
 async fn ten_thousand_files_come_in_bounded_parts() {
     let (fake, drain) = (Fake::default(), Drain::default());
     let app = init_service(app(context_of(&fake, services(&fake), &drain))).await;
@@ -347,6 +349,7 @@ async fn who_reads_slowly_is_told_how_many_letters_were_missed() {
 }
 
 #[actix::test]
+#[ignore = "full: slow"]
 async fn a_folder_is_reported_when_its_state_or_problems_change() {
     let fake = Fake::default();
     let app = init_service(app(context_of(&fake, services(&fake), &Drain::default()))).await;

@@ -64,6 +64,7 @@ async fn a_letter_is_sent_and_answered_as_it_is() {
 }
 
 #[actix::test]
+#[ignore = "full: slow"]
 async fn what_is_no_letter_is_refused_before_anybody_is_asked() {
     let fake = Fake::default();
     let bob = id(2).to_string();
@@ -98,6 +99,7 @@ async fn what_is_no_letter_is_refused_before_anybody_is_asked() {
 }
 
 #[actix::test]
+#[ignore = "full: slow"]
 async fn a_letter_may_have_a_mebibyte_of_anything() {
     let fake = Fake::default();
     let whole = |bytes: usize| json!({"to": id(2).to_string(), "body_base64": BASE64.encode(&vec![255; bytes])});

@@ -83,6 +83,7 @@ async fn what_came_is_lent_then_acknowledged() {
 }
 
 #[actix::test]
+#[ignore = "full: slow"]
 async fn an_inbox_is_asked_for_once_and_bounded() {
     let fake = Fake::default();
     for n in 0..20 {

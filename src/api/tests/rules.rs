@@ -7,6 +7,7 @@ use super::super::{ApiError, serve};
 use super::*;
 
 #[actix::test]
+#[ignore = "full: slow"]
 async fn only_our_own_names_are_answered() {
     for host in ["127.0.0.1:7777", "[::1]:7777", "LocalHost:7777", "localhost:9000", "127.0.0.1"] {
         let asks = request(Method::GET, "/api/v1/status").insert_header(("host", host));
@@ -44,6 +45,7 @@ async fn pages_of_other_origins_are_refused() {
 }
 
 #[actix::test]
+#[ignore = "full: slow"]
 async fn without_the_token_nothing_is_told_or_done() {
     let wrong = TOKEN.replace("c0", "c1");
     let bearer = format!("Bearer {TOKEN}x");
@@ -126,6 +128,7 @@ async fn bodies_are_bounded_and_must_be_json() {
 }
 
 #[actix::test]
+#[ignore = "full: slow"]
 async fn each_operation_accepts_a_body_up_to_its_own_limit() {
     let fake = Fake::default();
     let served = super::super::routes::all().into_iter().flat_map(|group| group.served);
@@ -200,6 +203,7 @@ impl Handler<PeersWanted> for Deaf {
 }
 
 #[actix::test]
+#[ignore = "full: slow"]
 async fn an_actor_that_is_deaf_or_gone_gives_a_clear_error() {
     let deaf: Addr<Deaf> = Deaf.start();
     let mut services = services(&Fake::default());

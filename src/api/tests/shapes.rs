@@ -49,6 +49,7 @@ impl Fields {
 }
 
 #[actix::test]
+#[ignore = "full: slow"]
 async fn no_field_of_any_answer_is_lost_or_renamed() {
     let fake = Fake::default();
     fake.mail.arrive(bob_says(1, "hello"));

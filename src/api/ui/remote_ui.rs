@@ -15,7 +15,6 @@ use actix_web::{HttpRequest, web};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Empty, Limited};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use self::client::RemoteError;
 use super::session::save_or_warn;
@@ -63,7 +62,8 @@ operations! {
 }
 
 /// Body of the `POST remote-ui` routes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskRemoteUi {
     /// The other node: id, prefix of an id, or label.
@@ -71,7 +71,8 @@ pub struct AskRemoteUi {
 }
 
 /// A node that may open this node's web UI.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct WebUiGrant {
     /// Its id.
     pub id: HexId,
@@ -80,14 +81,16 @@ pub struct WebUiGrant {
 }
 
 /// Response to `GET remote-ui/grants`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct WebUiGrants {
     /// The nodes that may open this node's web UI.
     pub grants: Vec<WebUiGrant>,
 }
 
 /// Response to `POST remote-ui/grant` and `POST remote-ui/revoke`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct WebUiGrantChanged {
     /// The node whose access has changed.
     pub grant: WebUiGrant,

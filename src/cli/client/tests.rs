@@ -143,6 +143,7 @@ fn to_bob() -> PushArgs {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_letter_travels_as_text_or_as_bytes() {
     let fake = Fake::default();
     let client = api(fake.clone());
@@ -223,6 +224,7 @@ fn what_is_pulled_is_acknowledged_once_it_is_printed() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn all_letters_are_shown_however_many_there_are_each_once() {
     for (plain, json) in [(false, false), (true, false), (false, true)] {
         let fake = Fake::default();
@@ -414,6 +416,7 @@ fn a_number_that_means_another_transfer_is_not_followed() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn each_way_to_get_no_answer_has_its_exit_status() {
     let daemon =
         |addr| Daemon { addr, token: "wrong".into(), start: "node -p bob".into(), dir: None };

@@ -661,6 +661,7 @@ fn a_folder_problem_is_reported_once_and_the_watch_limit_comes_with_advice() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_bundle_names_no_file_under_any_kind_of_problem_nor_from_an_older_daemon() {
     for kind in crate::health::Kind::ALL.iter().map(Some).chain([None]) {
         let mut facts = well();

@@ -99,6 +99,7 @@ mod tests {
 
     proptest! {
         #[test]
+        #[ignore = "full: slow"]
         fn a_list_gives_its_names_unless_one_is_empty_or_there_are_too_many(
             names in prop::collection::vec("[a-zü:.]{0,40}", 1..80),
             comma in " ?, ?",

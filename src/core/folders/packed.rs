@@ -289,6 +289,7 @@ mod tests {
 
     proptest! {
         #[test]
+        #[ignore = "full: slow"]
         fn it_behaves_like_a_btree_map(
             steps in prop::collection::vec(step(), 0..300), probes in prop::collection::vec(PATH, 8),
         ) {
@@ -313,6 +314,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "full: slow"]
     fn an_item_takes_less_than_its_path_and_value_in_any_order_of_insertion() {
         const ITEMS: usize = 20_000;
         let path =

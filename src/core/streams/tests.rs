@@ -116,6 +116,7 @@ fn a_refusal_says_why_and_bytes_on_their_way_do_no_harm() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_stream_that_nobody_reads_stalls_no_other_and_costs_one_window() {
     let mut pair = Pair::new();
     let [stalled, moving] = [1, 2].map(|port| pair.ends[0].open(StreamTarget::Port(port)));
@@ -229,6 +230,7 @@ proptest! {
 
     /// All bytes arrive in the order in which they were written. After a reset, the last bytes may be missing.
     #[test]
+    #[ignore = "full: slow"]
     fn every_byte_arrives_in_order(steps in prop::collection::vec(step(), 1..150)) {
         let mut pair = Pair::new();
         let mut streams: Vec<StreamId> = Vec::new();

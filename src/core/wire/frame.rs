@@ -618,6 +618,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "full: slow"]
     fn a_frame_cut_or_followed_by_anything_is_refused() {
         for frame in samples() {
             let bytes = encode(&frame).expect("encodes");
@@ -644,6 +645,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(2000))]
 
         #[test]
+        #[ignore = "full: slow"]
         fn no_bytes_make_decode_panic(bytes in prop::collection::vec(any::<u8>(), 0..4096)) {
             let _ = decode(&bytes);
         }

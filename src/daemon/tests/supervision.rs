@@ -108,6 +108,7 @@ async fn wait(what: &str, done: impl AsyncFn() -> bool) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn when_an_actor_that_others_build_on_fails_all_are_built_again_and_the_links_come_back() {
     for child in [
         Child::Registry,
@@ -153,6 +154,7 @@ fn the_next_generation_waits_for_the_last_write_of_the_old_one() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_connection_that_fails_costs_its_link_for_a_moment_and_nothing_else() {
     System::new().block_on(async {
         let seed = Daemon::start("seed", None);

@@ -264,6 +264,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(128))]
 
     #[test]
+    #[ignore = "full: slow"]
     fn both_streams_tell_the_same(plan in plans()) {
         let (stock, ours) = both(&plan);
         prop_assert_eq!(&ours.end, &stock.end);

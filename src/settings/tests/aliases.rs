@@ -21,6 +21,7 @@ fn every_alias_is_documented_and_hides_no_section_or_abbreviation() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn later_layers_win_in_every_mix_of_spellings() {
     for mix in 0..32 {
         let keys = [0, 1, 2, 3, 4].map(|layer| ["upload_limit", UPLOAD][mix >> layer & 1]);

@@ -309,6 +309,7 @@ fn default_toml_tells_every_range() {
 
 proptest! {
     #[test]
+    #[ignore = "full: slow"]
     fn no_text_makes_the_loader_panic(text in "\\PC*", key in 0..table::ROWS.len(), name in "\\PC*") {
         let _ = load(&with_sets(&[&text]));
         let _ = load(&with_sets(&[&format!("{}={text}", table::ROWS[key].key)]));
@@ -317,6 +318,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "full: slow"]
     fn a_printed_value_reads_back_the_same(
         text in "[0-9]{1,5}(\\.[0-9])?( ?[smhdkKMG]i?B?)?|[a-z0-9.:, ]{0,20}|auto|yes|\\PC{0,9}",
         key in 0..table::ROWS.len(),
@@ -338,6 +340,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "full: slow"]
     fn no_bytes_in_a_value_make_the_loader_panic(text in any::<String>(), key in 0..table::ROWS.len()) {
         let key = table::ROWS[key].key;
         let _ = load(&with_sets(&[&format!("{key}={text}")]));

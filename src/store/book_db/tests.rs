@@ -231,6 +231,7 @@ fn a_disk_that_is_mounted_read_only_is_read_and_saved_to_later() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn flipped_bytes_never_stop_the_daemon_nor_change_the_book_unnoticed() {
     let good = sample_file();
     let dense = (0..320).chain(4096..4096 + 256);

@@ -148,6 +148,7 @@ fn a_recovery_leaves_no_incomplete_file_and_no_directory_of_kith() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn any_flipped_bit_in_the_marker_is_repaired() {
     let dir = TempDir::new().unwrap();
     let store = ReplicaStore::open(None);

@@ -14,7 +14,6 @@ use tempfile::TempDir;
 
 use super::{own_network, repository};
 use crate::cluster::steering::pair;
-use crate::common::namespace::Machine;
 use crate::common::{
     Node, Setup, agreed, node, program, program_called, terminal, typed, wait_for_full_mesh,
     wait_or_say, wait_until,
@@ -81,12 +80,8 @@ fn twelve_nodes_join_one_by_one_although_every_limit_is_four() {
 }
 
 #[test]
-#[ignore = "system: needs root, for network namespaces"]
 fn the_peers_file_of_a_lone_node_is_a_target_file() {
-    if !Machine::allowed() {
-        return;
-    }
-    let machine = Machine::new();
+    let Some(machine) = own_network() else { return };
     let alice = machine.node("alice").start();
     let file = alice.state.join("peers.json");
     wait_until("the file has an address", || {
@@ -98,7 +93,6 @@ fn the_peers_file_of_a_lone_node_is_a_target_file() {
 }
 
 #[test]
-#[ignore = "system: needs root, for network namespaces"]
 fn the_profiles_run_on_their_ports_and_each_draws_the_whole_graph() {
     let Some(_network) = own_network() else { return };
     let home = checkout();
@@ -119,7 +113,6 @@ fn the_profiles_run_on_their_ports_and_each_draws_the_whole_graph() {
 }
 
 #[test]
-#[ignore = "system: needs root, for network namespaces"]
 fn a_profile_overrides_the_defaults_and_the_command_line_overrides_both() {
     let Some(_network) = own_network() else { return };
     let home = checkout();
@@ -131,7 +124,6 @@ fn a_profile_overrides_the_defaults_and_the_command_line_overrides_both() {
 }
 
 #[test]
-#[ignore = "system: needs root, for network namespaces"]
 fn the_start_script_stops_a_node_by_its_key_and_all_by_q() {
     let Some(_network) = own_network() else { return };
     let home = TempDir::new().unwrap();

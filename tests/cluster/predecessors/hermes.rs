@@ -85,7 +85,6 @@ fn a_port_in_use_is_reported_and_does_not_stop_the_node() {
 }
 
 #[test]
-#[ignore = "system: needs root"]
 fn another_user_is_refused() {
     if !rustix::process::geteuid().is_root() {
         return skipped("only root can start a client as another user");
@@ -165,7 +164,6 @@ fn a_message_may_mention_http() {
 }
 
 #[test]
-#[ignore = "system: needs root, for network namespaces"]
 fn the_socket_is_off_by_default_and_listens_on_one_loopback_address() {
     let Some(_network) = own_network() else { return };
     let _plain = typed("").start();

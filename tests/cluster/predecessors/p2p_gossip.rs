@@ -6,7 +6,7 @@ use std::process::Command;
 use super::own_network;
 use crate::cluster::failing::three;
 use crate::cluster::trusting::problems;
-use crate::common::{Node, node, run, typed, wait_for_full_mesh, wait_or_say, wait_until};
+use crate::common::{Node, node, run, skipped, typed, wait_for_full_mesh, wait_or_say, wait_until};
 
 fn pings(from: &Node, at: &Node) -> usize {
     let sender = format!("({})", from.short());
@@ -17,7 +17,6 @@ fn pings(from: &Node, at: &Node) -> usize {
 }
 
 #[test]
-#[ignore = "system: needs root, for network namespaces"]
 fn its_two_commands_print_pings_without_a_configuration_or_a_log() {
     let Some(_network) = own_network() else { return };
     let first = typed("--period 5 --port 8080").start();
@@ -173,8 +172,10 @@ fn a_node_restarts_as_itself_and_finds_its_peers_without_seeds() {
 }
 
 #[test]
-#[ignore = "system: needs openssl"]
 fn key_and_certificate_files_fix_the_identity() {
+    if Command::new("openssl").arg("version").output().is_err() {
+        return skipped("openssl is not installed");
+    }
     assert_fixed_identity("ed25519");
     assert_fixed_identity("rsa");
 }

@@ -11,7 +11,6 @@ use crate::cluster::failing::three;
 use crate::common::{node, noise, typed, wait_for_full_mesh, wait_until};
 
 #[test]
-#[ignore = "system: needs root, for network namespaces"]
 fn the_bare_program_joins_a_bootstrap_node_from_another_port() {
     for line in ["-S", ""] {
         let Some(_network) = own_network() else { return };
@@ -24,7 +23,6 @@ fn the_bare_program_joins_a_bootstrap_node_from_another_port() {
 }
 
 #[test]
-#[ignore = "system: needs root, for network namespaces"]
 fn the_bare_program_stays_out_of_other_networks() {
     for (setup, has_list) in [
         (typed("-S -s network.secret=hush"), false),

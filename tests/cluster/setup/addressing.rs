@@ -4,6 +4,7 @@ use super::{Home, free_port};
 use crate::common::{Done, node};
 
 #[test]
+#[ignore = "full: slow"]
 fn a_node_that_restart_starts_for_the_first_time_has_a_private_network() {
     let nas = Home::new("nas");
     let port = free_port().to_string();
@@ -18,6 +19,7 @@ fn a_node_that_restart_starts_for_the_first_time_has_a_private_network() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn settings_are_not_written_for_another_node_than_status_shows() {
     let other = node("other").start();
     let home = Home { dir: tempfile::tempdir().unwrap(), name: "desk" };
@@ -41,6 +43,7 @@ fn settings_are_not_written_for_another_node_than_status_shows() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn join_addresses_the_only_profile_as_up_does() {
     let club = Home::first("club");
     let desk = Home::new("desk");
@@ -52,6 +55,7 @@ fn join_addresses_the_only_profile_as_up_does() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn doctor_fails_on_a_device_that_reaches_nobody() {
     let nas = Home::first("nas");
     let laptop = nas.add("laptop");

@@ -38,6 +38,7 @@ fn a_broken_file_is_repaired_one_error_at_a_time() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_running_node_applies_a_change_or_up_restarts_it() {
     let laptop = Home::first("laptop");
     let pid = laptop.pid();
@@ -55,6 +56,7 @@ fn a_running_node_applies_a_change_or_up_restarts_it() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn hooks_warns_of_a_filter_that_can_never_match() {
     let laptop = Home::first("laptop");
     laptop.write("notes/todo", "milk");
@@ -72,6 +74,7 @@ fn hooks_warns_of_a_filter_that_can_never_match() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_listen_address_that_this_machine_lacks_is_a_warning() {
     let nas = Home::first("nas");
     let warning = "would fail: cannot listen on 192.0.2.9";

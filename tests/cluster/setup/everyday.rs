@@ -6,6 +6,7 @@ use super::Home;
 use crate::common::wait_until;
 
 #[test]
+#[ignore = "full: slow"]
 fn a_third_machine_gets_all_folders_with_four_commands() {
     let laptop = Home::first("laptop");
     let nas = laptop.add("nas");
@@ -41,6 +42,7 @@ fn a_third_machine_gets_all_folders_with_four_commands() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn messages_and_files_show_in_the_status_until_they_are_collected() {
     let laptop = Home::first("laptop");
     let nas = laptop.add("nas");

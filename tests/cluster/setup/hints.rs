@@ -7,6 +7,7 @@ use super::{Home, hint};
 use crate::common::wait_until;
 
 #[test]
+#[ignore = "full: slow"]
 fn the_hints_of_folders_work_for_any_name() {
     let desk = Home::first("desk");
     let nas = desk.add("nas");

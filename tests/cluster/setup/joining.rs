@@ -35,6 +35,7 @@ fn wait_to_be_dialled(home: &Home, invitation: &str) -> (Child, String) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_reachable_machine_joins_with_one_command_on_the_admin_and_is_replaced_with_none() {
     let laptop = unreachable("laptop");
     let port = free_port();
@@ -54,6 +55,7 @@ fn a_reachable_machine_joins_with_one_command_on_the_admin_and_is_replaced_with_
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_waiting_machine_is_told_that_its_invitation_was_revoked() {
     let laptop = unreachable("laptop");
     let invitation = laptop.ok(&["invite"]);
@@ -65,6 +67,7 @@ fn a_waiting_machine_is_told_that_its_invitation_was_revoked() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_new_invitation_on_a_copied_disk_is_refused_until_the_copy_has_its_own_key() {
     let desk = Home::first("desk");
     let pi = desk.add("pi");
@@ -81,6 +84,7 @@ fn a_new_invitation_on_a_copied_disk_is_refused_until_the_copy_has_its_own_key()
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_only_admin_is_warned_and_takes_no_offer_or_peer_into_another_network() {
     let laptop = Home::first("laptop");
     let _nas = laptop.add("nas");
@@ -109,6 +113,7 @@ fn the_only_admin_is_warned_and_takes_no_offer_or_peer_into_another_network() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_invitation_leads_to_the_host_name_that_the_admin_advertises() {
     let port = free_port();
     let home = reachable("home", port);

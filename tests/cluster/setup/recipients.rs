@@ -6,6 +6,7 @@ use super::Home;
 use crate::common::{node, wait_until};
 
 #[test]
+#[ignore = "full: slow"]
 fn one_wrong_name_in_a_list_sends_and_shares_nothing() {
     let laptop = Home::first("laptop");
     let _others = [laptop.add("nas"), laptop.add("old")];
@@ -27,6 +28,7 @@ fn one_wrong_name_in_a_list_sends_and_shares_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn each_recipient_gets_one_copy_and_an_offline_one_holds_up_no_other() {
     let laptop = Home::first("laptop");
     let desk = laptop.add("desk");
@@ -55,6 +57,7 @@ fn each_recipient_gets_one_copy_and_an_offline_one_holds_up_no_other() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn receiving_a_file_on_a_terminal_marks_its_message_as_read_unless_it_has_text() {
     let laptop = Home::first("laptop");
     let nas = laptop.add("nas");
@@ -76,6 +79,7 @@ fn receiving_a_file_on_a_terminal_marks_its_message_as_read_unless_it_has_text()
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_name_with_a_comma_is_still_one_recipient() {
     let desk = node("desk").start();
     let attic = node("attic").set("label=attic, left").joins(desk.addr).start();

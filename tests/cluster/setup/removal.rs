@@ -12,6 +12,7 @@ fn has(home: &Home, path: &str, text: Option<&str>) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn every_member_reports_them_and_one_command_undoes_them() {
     let desk = Home::first("desk");
     let nas = desk.add("nas");
@@ -58,6 +59,7 @@ fn every_member_reports_them_and_one_command_undoes_them() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_node_learns_its_name_and_its_removal_from_the_list_and_says_so() {
     let desk = Home::first("desk");
     let nas = desk.add("nas");

@@ -36,6 +36,7 @@ fn becomes_ok(home: &Home) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_lost_laptop_is_replaced_and_each_remaining_step_is_shown_until_it_is_done() {
     let (laptop, desk) = household();
     let server = laptop.add("server");
@@ -85,6 +86,7 @@ fn a_lost_laptop_is_replaced_and_each_remaining_step_is_shown_until_it_is_done()
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_working_laptop_hands_over_its_folders_and_leaves_without_the_owner_key() {
     let (laptop, desk) = household();
     let new = Home::new("new");
@@ -106,6 +108,7 @@ fn a_working_laptop_hands_over_its_folders_and_leaves_without_the_owner_key() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_laptop_is_replaced_without_the_recovery_code() {
     let (laptop, desk) = household();
     laptop.ok(&["stop"]);
@@ -118,6 +121,7 @@ fn a_laptop_is_replaced_without_the_recovery_code() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn no_admin_gets_a_folder_that_only_a_working_device_has_until_that_shares_it() {
     let (laptop, desk) = household();
     desk.write("private/page", "private");

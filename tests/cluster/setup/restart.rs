@@ -11,6 +11,7 @@ use super::{Home, free_port};
 use crate::common::{Done, wait_until};
 
 #[test]
+#[ignore = "full: slow"]
 fn restart_replaces_the_daemon_and_starts_a_stopped_one() {
     let nas = Home::new("nas");
     assert_eq!(nas.run(&["restart"]).code, Some(3));
@@ -28,6 +29,7 @@ fn restart_replaces_the_daemon_and_starts_a_stopped_one() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_restart_that_would_fail_stops_nothing() {
     let nas = Home::first("nas");
     let pid = nas.pid();
@@ -60,6 +62,7 @@ fn a_restart_that_would_fail_stops_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_restart_completes_after_its_command_is_killed() {
     let nas = Home::first("nas");
     for name in ["restart", "up"] {
@@ -82,6 +85,7 @@ fn a_restart_completes_after_its_command_is_killed() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn stopping_warns_only_if_it_ends_the_users_own_connection_and_scripts_go_on() {
     let laptop = Home::first("laptop");
     let nas = laptop.add("nas");

@@ -45,6 +45,7 @@ fn kith_alone_prints_the_everyday_help_and_the_rest_is_under_all() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn codes_are_found_in_a_quoted_reply_and_nothing_is_left_for_the_shell() {
     let desk = Home::first("desk");
     let nas = Home::new("nas");
@@ -59,6 +60,7 @@ fn codes_are_found_in_a_quoted_reply_and_nothing_is_left_for_the_shell() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_folder_is_shared_without_a_ticket_and_a_taken_directory_is_explained() {
     let desk = Home::first("desk");
     let [nas, laptop] = ["nas", "laptop"].map(|name| desk.add(name));
@@ -90,6 +92,7 @@ fn a_folder_is_shared_without_a_ticket_and_a_taken_directory_is_explained() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn leave_removes_a_device_only_on_request_and_succeeds_only_if_another_device_knows() {
     let desk = Home::first("desk");
     let [nas, laptop] = ["nas", "laptop"].map(|name| desk.add(name));
@@ -124,6 +127,7 @@ fn leave_removes_a_device_only_on_request_and_succeeds_only_if_another_device_kn
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn leave_succeeds_on_a_terminal_at_which_nobody_answers() {
     let desk = Home::first("desk");
     let nas = desk.add("nas");
@@ -136,6 +140,7 @@ fn leave_succeeds_on_a_terminal_at_which_nobody_answers() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_that_is_sent_but_not_received_is_not_shown_as_done() {
     let desk = Home::first("desk");
     let _nas = desk.add("nas");
@@ -147,6 +152,7 @@ fn a_file_that_is_sent_but_not_received_is_not_shown_as_done() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn status_names_a_pending_restart_and_up_reports_it() {
     let desk = Home::first("desk");
     desk.ok(&["config", "set", "download_dir", "incoming"]);
@@ -156,6 +162,7 @@ fn status_names_a_pending_restart_and_up_reports_it() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn invite_prints_the_command_to_paste_and_a_qr_code_only_on_request() {
     let home = Home::first("desk");
     let shown = on_terminal(&home, "kith invite", "").stdout;

@@ -10,6 +10,7 @@ use crate::common::namespace::Machine;
 use crate::common::{Done, node, wait_until};
 
 #[test]
+#[ignore = "full: slow"]
 fn up_creates_a_private_network_and_is_idempotent() {
     let laptop = Home::new("laptop");
     let said = laptop.up(&[]);
@@ -43,6 +44,7 @@ fn a_new_node_is_named_after_its_host_and_uses_port_8100() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn up_with_an_invitation_returns_once_connected_and_can_be_repeated() {
     let laptop = Home::first("laptop");
     let invitation = laptop.ok(&["invite"]);
@@ -87,6 +89,7 @@ fn a_port_that_is_in_use_at_setup_is_replaced_for_good() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_log_has_shouts_but_no_pings() {
     let laptop = Home::first("laptop");
     laptop.ok(&["config", "set", "network.period", "0.05"]);
@@ -100,6 +103,7 @@ fn the_log_has_shouts_but_no_pings() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn commands_without_flags_mean_the_default_profile() {
     let home = Home::new("laptop");
     assert_eq!(home.run(&["down"]).code, Some(3));
@@ -113,6 +117,7 @@ fn commands_without_flags_mean_the_default_profile() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_failed_join_never_leaves_an_open_network_behind() {
     let gone = Home::first("gone").ok(&["invite"]);
     let nas = Home::new("nas");
@@ -125,6 +130,7 @@ fn a_failed_join_never_leaves_an_open_network_behind() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_failed_start_says_why_and_the_next_up_finishes_the_setup() {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = taken.local_addr().unwrap().port();
@@ -136,6 +142,7 @@ fn a_failed_start_says_why_and_the_next_up_finishes_the_setup() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_existing_profile_is_taken_over_unchanged() {
     let home = Home::new("unused");
     let profile =
@@ -163,6 +170,7 @@ fn an_existing_profile_is_taken_over_unchanged() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn variables_are_saved_at_first_and_never_change_the_network_later() {
     let laptop = Home::new("laptop");
     let up = |secret: &str| {
@@ -185,6 +193,7 @@ fn variables_are_saved_at_first_and_never_change_the_network_later() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn advice_and_doctor_refer_to_the_stopped_node() {
     let laptop = Home::first("laptop");
     let id = laptop.json("status")["id"].clone();
@@ -200,6 +209,7 @@ fn advice_and_doctor_refer_to_the_stopped_node() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_state_is_free_as_soon_as_stop_returns() {
     let laptop = Home::first("laptop");
     let state = laptop.path(".local/share/kith/home");
@@ -217,6 +227,7 @@ fn the_state_is_free_as_soon_as_stop_returns() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn down_and_uninstall_keep_every_file_and_up_restores_the_node() {
     let laptop = Home::first("laptop");
     let id = laptop.json("status")["id"].clone();

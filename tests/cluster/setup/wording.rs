@@ -72,6 +72,7 @@ fn jargon_is_found_but_settings_and_paths_are_not() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn everyday_commands_use_one_word_for_each_thing_and_no_counter_names() {
     let desk = Home::first("desk");
     look_around(&desk, "nobody");
@@ -101,6 +102,7 @@ fn everyday_commands_use_one_word_for_each_thing_and_no_counter_names() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn folders_are_sorted_and_neither_an_unshared_nor_a_paused_one_calls_a_device_offline() {
     let desk = Home::first("desk");
     let nas = desk.add("nas");
@@ -125,6 +127,7 @@ fn folders_are_sorted_and_neither_an_unshared_nor_a_paused_one_calls_a_device_of
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn errors_name_a_device_that_was_given_by_its_id() {
     let desk = Home::first("desk");
     let nas = desk.add("nas");
@@ -144,6 +147,7 @@ fn errors_name_a_device_that_was_given_by_its_id() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_removed_device_has_one_problem() {
     let desk = Home::first("desk");
     let nas = desk.add("nas");
@@ -157,6 +161,7 @@ fn a_removed_device_has_one_problem() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn doctor_asks_only_the_owner_for_the_recovery_code_until_that_of_the_current_list_was_shown() {
     let desk = Home::first("desk");
     let nas = desk.add("nas");

@@ -99,6 +99,7 @@ async fn call_on_a_link(replica: &Machine, member: Identity, key: &SecretKey) {
 }
 
 #[tokio::test]
+#[ignore = "full: slow"]
 async fn garbage_oversized_messages_and_wrong_proofs_are_refused() {
     let [desk, vps] = replicated(["desk", "vps"], &[]);
     let code = fs::read_to_string(desk.at(CODE)).expect("there");

@@ -17,6 +17,7 @@ use crate::folders::machine::{disk_use, files_in, list, names, noise};
 use crate::folders::sharing::assert_refused;
 
 #[test]
+#[ignore = "full: slow"]
 fn only_the_right_code_recovers_any_state_by_name_address_or_directory() {
     let [mut desk, mut vps] = replicated(["desk", "vps"], &[]);
     desk.write("deep/er/fïlm", noise(1, 300 * KIB));
@@ -56,6 +57,7 @@ fn only_the_right_code_recovers_any_state_by_name_address_or_directory() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn files_and_changes_are_listed_and_one_path_is_fetched_with_the_best_of_several_codes() {
     let [desk, vps] = replicated(["desk", "vps"], &[]);
     desk.sh("cd notes; mkdir d; printf one >d/a; printf other >dd");
@@ -104,6 +106,7 @@ fn breaking_proxy(target: String, connections: usize) -> String {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_recovery_goes_on_within_a_file_after_it_was_killed_and_after_its_connection_broke() {
     let [desk, vps] = replicated(["desk", "vps"], &[]);
     desk.write("a", "first");
@@ -126,6 +129,7 @@ fn a_recovery_goes_on_within_a_file_after_it_was_killed_and_after_its_connection
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_device_with_only_the_code_goes_on_with_the_replica_and_its_history() {
     let [mut desk, vps, new] = replicated(["desk", "vps", "new"], &[]);
     desk.write_atomically("film", noise(1, 900 * KIB));
@@ -157,6 +161,7 @@ fn a_device_with_only_the_code_goes_on_with_the_replica_and_its_history() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_code_of_a_removed_admin_opens_no_later_file() {
     for is_scripted in [false, true] {
         let [desk, vps, lap] = replicated(["desk", "vps", "lap"], &[]);
@@ -186,6 +191,7 @@ fn the_code_of_a_removed_admin_opens_no_later_file() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_second_attempt_with_a_better_source_names_what_the_first_has_left() {
     let [desk, vps] = replicated(["desk", "vps"], &[]);
     desk.sh("mkdir notes/d; printf kept >notes/kept; printf gone >notes/d/gone; touch notes/d/x");
@@ -205,6 +211,7 @@ fn a_second_attempt_with_a_better_source_names_what_the_first_has_left() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_recovery_shows_its_progress_on_a_terminal() {
     let [desk, vps] = replicated(["desk", "vps"], &[]);
     desk.write_atomically("film", noise(1, 512 * KIB));

@@ -42,6 +42,7 @@ fn known_to(machine: &Machine, secrets: &[Vec<u8>]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_replica_sees_no_name_content_hash_or_key() {
     let [mut desk, mut vps, mut lap] = stopped(["desk", "vps", "lap"]);
     vps.env.push(("RUST_LOG", "debug".into()));
@@ -87,6 +88,7 @@ fn a_replica_sees_no_name_content_hash_or_key() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn no_command_turns_a_replica_into_a_member_or_a_member_into_a_replica() {
     let [desk, vps, lap] = replicated(["desk", "vps", "lap"], &[]);
     desk.folder(&["share", "notes", "--with", "lap"]);
@@ -119,6 +121,7 @@ fn no_command_turns_a_replica_into_a_member_or_a_member_into_a_replica() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn after_sharing_again_the_old_code_opens_no_new_data() {
     let [desk, vps] = replicated(["desk", "vps"], &[]);
     desk.write("old", "1");
@@ -135,6 +138,7 @@ fn after_sharing_again_the_old_code_opens_no_new_data() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_replica_gets_only_the_ports_that_are_offered_to_it_by_name() {
     let [desk, vps, lap] = replicated(["desk", "vps", "lap"], &[]);
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
@@ -153,6 +157,7 @@ fn a_replica_gets_only_the_ports_that_are_offered_to_it_by_name() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_replica_gets_another_folder_in_plain_text_only_on_purpose() {
     let [desk, _vps] = replicated(["desk", "vps"], &[]);
     desk.sh("mkdir photos");
@@ -163,6 +168,7 @@ fn a_replica_gets_another_folder_in_plain_text_only_on_purpose() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_replica_runs_only_the_handlers_that_name_it() {
     let [mut desk, mut vps, mut lap] = stopped(["desk", "vps", "lap"]);
     let handlers = [("all", "*"), ("named", "vps")].map(|(name, allow)| {

@@ -19,6 +19,7 @@ use crate::folders::mounts::Disk;
 use crate::folders::sharing::assert_refused;
 
 #[test]
+#[ignore = "full: slow"]
 fn a_full_replica_takes_what_fits_and_the_rest_once_its_quota_is_raised() {
     let [desk, vps] = replicated(["desk", "vps"], &["--max", "1MiB"]);
     desk.write_atomically("large", noise(1, 1_100 * KIB));
@@ -36,6 +37,7 @@ fn a_full_replica_takes_what_fits_and_the_rest_once_its_quota_is_raised() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_replica_that_ransomware_has_filled_gets_room_and_keeps_the_good_history() {
     let [desk, vps] = replicated(["desk", "vps"], &["--max", "1MiB"]);
     desk.write("photo", "good");
@@ -77,6 +79,7 @@ fn damage(replica: &Machine, series: &str, change: fn(&mut Vec<u8>)) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn damaged_truncated_and_rolled_back_storage_is_reported_and_repaired() {
     let [desk, mut vps] = replicated(["desk", "vps"], &[]);
     desk.write("sound", "milk");
@@ -146,6 +149,7 @@ fn work_until(member: &Machine, what: &str, done: impl Fn() -> bool) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn old_versions_expire_and_current_files_do_not() {
     let [desk, vps] = replicated(["desk", "vps"], &[]);
     desk.write("current", noise(1, 200 * KIB));
@@ -173,6 +177,7 @@ fn old_versions_expire_and_current_files_do_not() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn every_confirmed_file_survives_crashes_during_uploads_and_compactions() {
     let kills =
         std::env::var("KITH_REPLICA_KILLS").map_or(4, |text| text.parse().expect("a number"));
@@ -213,6 +218,7 @@ fn every_confirmed_file_survives_crashes_during_uploads_and_compactions() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_older_version_replaces_a_lost_one_only_when_the_user_says_so() {
     check_giving_up(&["dismiss", "notes"]);
     check_giving_up(&["verify", "notes", "--give-up", "--yes"]);
@@ -242,6 +248,7 @@ fn check_giving_up(command: &[&str]) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_replica_that_is_offline_or_removed_does_not_pass_for_a_backup() {
     let [desk, mut vps] = replicated(["desk", "vps"], &[]);
     vps.stop();
@@ -262,6 +269,7 @@ fn a_replica_that_is_offline_or_removed_does_not_pass_for_a_backup() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_directory_with_a_damaged_marker_is_not_taken_for_another_folder() {
     let [_desk, mut vps] = replicated(["desk", "vps"], &[]);
     vps.stop();

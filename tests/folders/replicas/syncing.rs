@@ -11,6 +11,7 @@ use crate::folders::efficiency::traffic;
 use crate::folders::machine::{Machine, list, mentions, noise, stopped, texts};
 
 #[test]
+#[ignore = "full: slow"]
 fn members_that_are_never_on_together_converge_and_keep_both_sides_of_a_conflict() {
     let [mut desk, mut vps, mut lap] = replicated(["desk", "vps", "lap"], &[]);
     let ticket = desk.folder(&["ticket", "notes"]);
@@ -43,6 +44,7 @@ fn members_that_are_never_on_together_converge_and_keep_both_sides_of_a_conflict
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn renames_and_copies_upload_no_content_and_an_edit_uploads_one_piece() {
     let [desk, vps] = replicated(["desk", "vps"], &[]);
     let cost = |change: &dyn Fn()| {
@@ -72,6 +74,7 @@ fn renames_and_copies_upload_no_content_and_an_edit_uploads_one_piece() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn changes_of_a_removed_device_wait_until_they_are_kept_or_discarded() {
     for (decision, expected) in [("keep", &["edited", "new"][..]), ("discard", &["first"])] {
         let [mut desk, mut vps, mut lap] = replicated(["desk", "vps", "lap"], &[]);
@@ -102,6 +105,7 @@ fn changes_of_a_removed_device_wait_until_they_are_kept_or_discarded() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_upload_and_a_download_go_on_after_a_pause() {
     let [desk, vps, lap] = stopped(["desk", "vps", "lap"]).map(|mut machine| {
         machine.limit_uploads(0);

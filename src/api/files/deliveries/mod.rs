@@ -11,7 +11,6 @@ use std::time::Duration;
 use actix_web::{HttpResponse, web};
 use serde::Deserialize;
 use tokio::time::timeout;
-use utoipa::IntoParams;
 
 pub(in crate::api) use self::sent::{note_sent, recently_sent, ticketed_files};
 pub(in crate::api) use self::tickets::TicketCache;
@@ -48,19 +47,20 @@ operations! {
         [tag = "files"] 202 "the transfer has started", 409 "the request was refused";
 }
 
-#[derive(Deserialize, IntoParams)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
 struct DeliveriesQuery {
     /// The id, id prefix, label, IP or `IP:port` of a node. Only files to and from that node are listed.
-    #[param(max_length = 256)]
+    #[cfg_attr(test, param(max_length = 256))]
     with: Option<String>,
     /// The full id of a message. Only its files are listed. A received message is found only together with `with`.
-    #[param(value_type = Option<String>, pattern = "^[0-9a-f]{32}$")]
+    #[cfg_attr(test, param(value_type = Option<String>, pattern = "^[0-9a-f]{32}$"))]
     message: Option<HexLetter>,
     /// How long to wait for a change while a sent file is waiting or transferring, milliseconds.
     #[serde(default)]
-    #[param(maximum = 4000)]
+    #[cfg_attr(test, param(maximum = 4000))]
     wait_ms: u64,
 }
 

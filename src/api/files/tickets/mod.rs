@@ -6,7 +6,6 @@ pub use split::{SplitText, split_tickets};
 
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::api::common::answers::{Answer, answer};
 use crate::api::common::failure::Failure;
@@ -27,7 +26,8 @@ operations! {
 }
 
 /// Body of `POST tickets/parse`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskParseTickets {
     /// Up to 1,000 texts, such as messages or pasted input, of up to 4 MiB in total.
@@ -35,14 +35,16 @@ pub struct AskParseTickets {
 }
 
 /// Response to `POST tickets/parse`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ParsedTickets {
     /// One result per text, in the order of the request.
     pub results: Vec<ParsedText>,
 }
 
 /// A text and the tickets that were in it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ParsedText {
     /// The text without its valid tickets, trimmed if it had any.
     pub rest: String,
@@ -53,7 +55,8 @@ pub struct ParsedText {
 }
 
 /// A file ticket.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ParsedFileTicket {
     /// The ticket, for `POST get`.
     pub ticket: String,
@@ -64,7 +67,8 @@ pub struct ParsedFileTicket {
 }
 
 /// A folder ticket.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ParsedFolderTicket {
     /// The ticket, for `POST folders`.
     pub ticket: String,

@@ -360,6 +360,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
 
     #[test]
+    #[ignore = "full: slow"]
     fn no_size_and_no_key_makes_it_panic(width in 0u16..260, height in 0u16..70, mut screen in looks()) {
         for model in [hostile(), Model::default(), many(40)] {
             let mut terminal = Terminal::new(TestBackend::new(width, height)).unwrap();

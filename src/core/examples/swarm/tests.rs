@@ -74,6 +74,7 @@ fn swarm(dir: &Path, scenario: &str, flags: &[&str]) -> (u8, String, String) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn two_runs_of_one_seed_give_the_same_report_and_another_seed_another_one() {
     let dir = tempfile::tempdir().expect("a directory");
     let run = |seed: &str, name: &str| {
@@ -119,6 +120,7 @@ fn a_broken_law_is_told_with_its_seed_and_how_to_see_it_again() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn several_seeds_are_told_side_by_side() {
     let dir = tempfile::tempdir().expect("a directory");
     let short = SMALL.split("[[phase]]\ndo = \"churn\"").next().expect("the first half");
@@ -197,6 +199,7 @@ fn flags_are_read_strictly() {
 
 /// Otherwise all nodes announce new links, which takes hours with ten thousand of them.
 #[test]
+#[ignore = "full: slow"]
 fn a_settled_network_has_nearly_all_its_links() {
     let dir = tempfile::tempdir().expect("a directory");
     let json = dir.path().join("report.json");

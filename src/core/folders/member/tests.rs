@@ -103,6 +103,7 @@ impl Pair {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_bulk_waits_for_a_slow_member_and_a_fresh_change_does_not() {
     let files = 3 * PENDING_MAX;
     let mut pair = Pair::new(files);
@@ -130,6 +131,7 @@ fn the_bulk_waits_for_a_slow_member_and_a_fresh_change_does_not() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_burst_of_changes_waits_too_and_later_changes_overtake_it() {
     let mut pair = Pair::new(0);
     pair.digest();
@@ -142,6 +144,7 @@ fn a_burst_of_changes_waits_too_and_later_changes_overtake_it() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn entries_that_fail_or_that_the_member_has_already_block_no_others() {
     let files = 2 * PENDING_MAX;
     let mut pair = Pair::new(files);
@@ -159,6 +162,7 @@ fn entries_that_fail_or_that_the_member_has_already_block_no_others() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_member_that_never_reports_gets_everything() {
     let mut pair = Pair::new(2 * PENDING_MAX);
     pair.member = Member::new(false, false, Time(0));
@@ -168,6 +172,7 @@ fn a_member_that_never_reports_gets_everything() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_deletion_of_a_moved_file_is_sent_before_its_new_path() {
     for sweeping in [false, true] {
         let mut pair = Pair { lacks: false, ..Pair::new(12_000) };
@@ -199,6 +204,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 
     #[test]
+    #[ignore = "full: slow"]
     fn the_member_gets_the_last_entry_of_every_path(
         steps in prop::collection::vec((0..6_u8, 0..5_000_usize, 1..200_usize), 0..30),
     ) {

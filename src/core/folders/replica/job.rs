@@ -72,9 +72,12 @@ pub struct ReplicaJob {
     pub key: FolderKey,
     /// What to do.
     pub task: Task,
-    pub(in crate::folders) name: String,
-    pub(in crate::folders) listed: ReplicaKeys,
-    pub(in crate::folders) keyring: Arc<Keyring>,
+    /// The folder's name.
+    pub name: String,
+    /// The public keys that the folder lists for the replica.
+    pub listed: ReplicaKeys,
+    /// The storage keys that are known so far.
+    pub keyring: Arc<Keyring>,
 }
 
 /// The purpose of a job.
@@ -122,18 +125,24 @@ pub enum Task {
 pub struct Draft {
     /// The changes.
     pub changes: Vec<PathChange>,
-    pub(in crate::folders) position: Position,
-    pub(in crate::folders) base: u64,
-    pub(in crate::folders) digest: u64,
+    /// The end of the log, which the record continues.
+    pub position: Position,
+    /// The first record that is needed for the whole folder.
+    pub base: u64,
+    /// The digest of this device's index.
+    pub digest: u64,
     /// Present for a key record.
-    pub(in crate::folders) grants: Option<GrantPlan>,
+    pub grants: Option<GrantPlan>,
 }
 
 /// Who gets which key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::folders) struct GrantPlan {
+pub struct GrantPlan {
+    /// Whether the record begins a new storage key.
     pub new_key: bool,
+    /// The devices that get the key.
     pub devices: BTreeSet<PublicKey>,
+    /// The devices that must not get it.
     pub barred: BTreeSet<NodeId>,
 }
 
@@ -158,7 +167,8 @@ pub enum Done {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogPage {
     pub(in crate::folders) summary: ReplicaSummary,
-    pub(in crate::folders) keyring: Keyring,
+    /// The storage keys after these records.
+    pub keyring: Keyring,
     pub(in crate::folders) position: Position,
     pub(in crate::folders) records: Vec<OpenRecord>,
     /// The last of them that only this node has.

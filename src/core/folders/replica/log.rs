@@ -16,8 +16,11 @@ use crate::mesh::NodeId;
 /// The storage keys of a replica, as far as they are known.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Keyring {
+    /// The folder that the key records name.
     pub folder: Option<FolderId>,
+    /// The keys that this device could open.
     pub keys: BTreeMap<KeyId, StorageKey>,
+    /// The last key record that was read.
     pub latest: Option<KeyRecord>,
     /// The recovery keys of all key records, each with the number of its first one.
     pub recoveries: BTreeMap<PublicKey, u64>,
@@ -86,6 +89,7 @@ impl Ciphers {
 /// How far a log was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
+    /// Where the next record must continue.
     pub head: LogHead,
     /// The highest base so far.
     pub base: u64,
@@ -96,6 +100,7 @@ pub struct Position {
 }
 
 impl Position {
+    /// The position before this record, with nothing read yet.
     pub fn at(number: u64) -> Position {
         Position {
             head: LogHead { next: number, last: [0; 32] },

@@ -45,6 +45,9 @@ mod upload;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+pub use self::log::{Keyring, Position};
+pub use self::parity::SECTOR;
+
 /// The version of the storage format.
 pub const FORMAT: u8 = 1;
 

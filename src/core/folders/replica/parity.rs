@@ -8,6 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::item::{checked, with_checksum};
 
+/// The unit in which a disk loses data, in bytes.
 pub const SECTOR: usize = 4_096;
 pub const STRIPE: usize = 64 * SECTOR;
 /// Length of the entry of a full stripe. Only the last entry of a file is shorter.

@@ -207,6 +207,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
+    #[ignore = "full: slow"]
     fn events_alternate_and_the_last_gives_the_true_state(
         steps in prop::collection::vec((0..8u8, 0..20u64), 0..30),
     ) {

@@ -326,6 +326,7 @@ fn nothing_secret_is_shown() {
 
 proptest! {
     #[test]
+    #[ignore = "full: slow"]
     fn no_clock_panics_or_fills_the_store(times in prop::collection::vec(any::<u64>(), 1..20), early: bool) {
         let mut ring = KeyRing::new(times[0], &seed(0));
         for (n, now) in times.iter().enumerate() {

@@ -349,6 +349,7 @@ fn secret_behind(n: u8) -> StaticSecret {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn nothing_a_hostile_sender_puts_behind_a_right_mac_panics() {
     let node = secret_behind(1);
     for hops in [1, 2] {
@@ -436,6 +437,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "full: slow"]
     fn no_reply_block_and_no_reply_panics(mut block in prop::collection::vec(any::<u8>(), BLOCK_BYTES), sealed in prop::collection::vec(any::<u8>(), 0..100)) {
         let (route, secrets) = way(2);
         let (_, key) = reply_block(&route, [1; 16], &[2; 32]).expect("short");

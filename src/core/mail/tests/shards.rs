@@ -78,6 +78,7 @@ fn fragments_of_two_bodies_do_not_join() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn every_changed_bit_is_noticed() {
     let all = split(b"a short text", 2, 3, CONTEXT, &[1; 32]).expect("short");
     for which in 0..3 {

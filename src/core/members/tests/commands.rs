@@ -301,6 +301,7 @@ fn a_change_is_neither_acknowledged_nor_confirmed_before_it_is_on_the_disk() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_full_list_still_removes_members_and_admins() {
     let mut w = World::unlisted(2, 1);
     let many = (1..2_999).map(|n| (id(n), format!("n{n}"))).collect();

@@ -72,6 +72,7 @@ fn run(seed: u64) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn after_any_partitions_all_members_store_one_list_in_which_every_removal_holds() {
     match std::env::var("KITH_SIM_SEED") {
         Ok(seed) => run(seed.parse().unwrap()),

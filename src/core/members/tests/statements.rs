@@ -86,6 +86,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 128, rng_seed: prop::test_runner::RngSeed::Fixed(34), ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "full: slow"]
     fn any_order_batching_and_repetition_gives_the_same_list(
         (all, shuffled) in history().prop_flat_map(|all| (Just(all.clone()), Just([all.clone(), all].concat()).prop_shuffle())),
         batch in 1..5_usize,
@@ -97,6 +98,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "full: slow"]
     fn forged_foreign_and_unauthorised_statements_change_nothing(
         all in history(), extra in statement(), at in any::<prop::sample::Index>(), bit in 0..8_u8,
     ) {

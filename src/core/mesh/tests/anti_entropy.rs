@@ -66,6 +66,7 @@ fn settle(now: Time, pair: &mut [Topology; 2]) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn one_exchange_in_each_direction_makes_any_two_graphs_equal() {
     let mut differed = 0;
     for case in 0..50u64 {
@@ -259,6 +260,7 @@ fn crowd() -> (Topology, Time, u8) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn one_crowded_bucket_does_not_keep_the_others_from_being_evened() {
     let (mut topology, now, first) = crowd();
     let digest = Gossip::Digest(List::first_of([1; 256]));
@@ -272,6 +274,7 @@ fn one_crowded_bucket_does_not_keep_the_others_from_being_evened() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_bucket_that_is_too_much_for_one_step_is_given_in_part_and_then_compared() {
     let (mut topology, now, first) = crowd();
     let step = answers(&mut topology, now, Gossip::Digest(List::first_of([0; 256])));

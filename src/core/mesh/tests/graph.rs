@@ -254,6 +254,7 @@ fn all_lost(nodes_max: usize) -> Graph {
 
 /// The test runs with a low and a high limit of nodes.
 #[test]
+#[ignore = "full: slow"]
 fn strangers_do_not_push_out_who_was_lost() {
     for (nodes_max, strangers) in [(64, 250), (4096, 3000)] {
         let mut graph = all_lost(nodes_max);
@@ -288,6 +289,7 @@ fn where_there_is_room_only_for_the_living_all_that_come_together_stay() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn many_links_are_listed_only_while_there_is_room_for_them() {
     let entry = |n: u32| LinkEntry {
         peer: NodeId::of_key(&one_of_many(n).0),
@@ -352,6 +354,7 @@ proptest! {
 
     /// A graph that follows each change gives the same result as computing everything anew.
     #[test]
+    #[ignore = "full: slow"]
     fn who_is_reached_is_right_after_any_changes(turns in prop::collection::vec(any_turn(), 1..120)) {
         let mut graph = graph();
         let mut lists = vec![BTreeSet::new(); 10];

@@ -120,6 +120,7 @@ fn all_addresses_of_one_place_are_tried() {
 
 /// Announced addresses that never answer are dialled rarely, and do not keep seeds and peers from being dialled.
 #[test]
+#[ignore = "full: slow"]
 fn a_flood_of_sightings_holds_up_nobody_and_is_bounded() {
     let mut peers = registry(1, &[200], AddressBook::default());
     let (mut seeds, mut near) = (Vec::new(), 0);
@@ -191,6 +192,7 @@ fn dialled_at(peers: &mut Peers, from: Time, until: Time, there: SocketAddr) -> 
 const MINUTE: Duration = Duration::from_secs(60);
 
 #[test]
+#[ignore = "full: slow"]
 fn who_is_linked_is_not_driven_out_by_a_flood() {
     let mut peers = registry(1, &[], AddressBook::default());
     let out = comes_in(&mut peers, Time(0), card(2, 1));
@@ -217,6 +219,7 @@ fn who_is_linked_is_not_driven_out_by_a_flood() {
 
 /// Node 2 is announced before a crowd of invented nodes, or after it.
 #[test]
+#[ignore = "full: slow"]
 fn who_is_turned_away_in_a_crowd_is_dialled_later() {
     for is_first in [true, false] {
         let mut peers = registry(1, &[], AddressBook::default());
@@ -239,6 +242,7 @@ fn who_is_turned_away_in_a_crowd_is_dialled_later() {
 
 /// Linked nodes take at most half of the places for announced nodes.
 #[test]
+#[ignore = "full: slow"]
 fn a_newcomer_is_dialled_where_more_are_linked_than_there_are_places() {
     let mut peers = registry(1, &[], AddressBook::default());
     for who in 2..=90 {

@@ -254,6 +254,7 @@ impl Net {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_network_that_comes_up_all_at_once_knows_itself_and_prunes_itself_to_a_tree() {
     let mut net = Net::settled(40, 8, 1);
     println!("cold start: {:?} {} bytes", net.sent, net.bytes);
@@ -276,6 +277,7 @@ fn a_network_that_comes_up_all_at_once_knows_itself_and_prunes_itself_to_a_tree(
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_newcomer_has_all_of_a_large_network_within_seconds() {
     // The newcomer (node 1) links with node 0, which knows three thousand others.
     let mut net = Net::new(2, 3);
@@ -331,6 +333,7 @@ fn a_newcomer_has_all_of_a_large_network_within_seconds() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn anti_entropy_repairs_lost_messages() {
     for loss in [10, 100] {
         let mut net = Net::settled(25, 6, 5);
@@ -348,6 +351,7 @@ fn anti_entropy_repairs_lost_messages() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_node_whose_links_all_go_is_missed_by_all_and_the_rest_go_on() {
     let mut net = Net::settled(30, 6, 6);
     for peer in net.neighbors(4) {
@@ -367,6 +371,7 @@ fn a_node_whose_links_all_go_is_missed_by_all_and_the_rest_go_on() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn two_networks_that_meet_know_each_other_at_once() {
     let mut net = Net::new(40, 7);
     for (part, first) in [(0u64, 0), (1, 20)] {
@@ -400,6 +405,7 @@ fn while_some_are_partial_already_nothing_is_lost_for_long() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn exchanges_go_on_in_a_storm_and_do_not_become_the_traffic() {
     let mut net = Net::settled(25, 6, 9);
     net.sent.clear();
@@ -656,6 +662,7 @@ proptest! {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn while_links_come_and_go_little_goes_twice() {
     let mut net = Net::settled(60, 8, 11);
     let mut rng = SeededRng::new(5);

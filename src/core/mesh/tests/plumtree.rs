@@ -284,6 +284,7 @@ fn broadcasts(net: &mut PlumtreeNet, many: u64, skip: u64, rng: &mut SeededRng) 
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_broadcast_reaches_all_with_hardly_anything_twice_and_soon() {
     for (nodes, last_hop, last_ms) in [(100, 7.0, 220.0), (1000, 11.0, 350.0)] {
         let mut net = PlumtreeNet::new(nodes, 8, 3);
@@ -308,6 +309,7 @@ fn without_a_graph_to_follow_a_tree_grows_as_well_and_only_longer() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn nothing_goes_over_a_link_twice() {
     for seed in 0..8 {
         let mut net = PlumtreeNet::new(60, 8, seed);

@@ -266,6 +266,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "full: slow"]
     fn a_message_ends_whatever_breaks_and_arrives_if_a_path_is_left(
         links in connected(),
         pick: [prop::sample::Index; 2],

@@ -349,6 +349,7 @@ fn the_most_that_fits_is_read_with_little_memory() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn only_what_released_versions_cannot_read_has_another_version() {
     let many = |n: usize| directory((0..n).map(|i| file(&format!("{i:06}"), 0)).collect());
     for (entries, version) in [(65_536, 1), (65_537, 2)] {
@@ -361,6 +362,7 @@ fn only_what_released_versions_cannot_read_has_another_version() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn long_paths_do_not_make_a_manifest_too_long_unseen() {
     let path = |i: usize| format!("{i:06}/{}/{}", "x".repeat(100), "y".repeat(100));
     let many = |n: usize| directory((0..n).map(|i| file(&path(i), 0)).collect());

@@ -22,6 +22,7 @@ fn expected(message: &[u8]) -> [u8; 32] {
 
 /// The examples of NIST for FIPS 180-4 ("SHA256.pdf", "SHA2_Additional.pdf").
 #[test]
+#[ignore = "full: slow"]
 fn the_published_examples_have_their_published_hashes() {
     let million = vec![b'a'; 1_000_000];
     let (c, zeros) = (b"\xbd".as_slice(), vec![0; 1_000_000]);
@@ -67,6 +68,7 @@ fn every_length_around_the_ends_of_blocks_is_right_with_any_number_of_messages()
 
 proptest! {
     #[test]
+    #[ignore = "full: slow"]
     fn messages_of_any_lengths_in_any_parts_have_the_hashes_that_sha2_gives(
         messages in prop::collection::vec(prop::collection::vec(0..400usize, 4), 0..20),
     ) {

@@ -47,6 +47,7 @@ fn linked(w: &World) -> Result<(), String> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_callback_links_whom_a_dial_does_not_reach() {
     let mut times = Times::default();
     for seed in seeds(4) {
@@ -69,6 +70,7 @@ fn a_callback_links_whom_a_dial_does_not_reach() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn without_a_callback_the_needed_link_is_not_there_in_time() {
     let seeds = seeds(4);
     let mut by_luck = 0;
@@ -85,6 +87,7 @@ fn without_a_callback_the_needed_link_is_not_there_in_time() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_callback_asked_for_all_the_time_makes_no_storm() {
     for seed in seeds(20) {
         let mut w = estranged("a_callback_asked_for_all_the_time", seed, 5);

@@ -141,6 +141,7 @@ fn members_that_cannot_dial_each_other_are_linked_over_others_while_they_need_it
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn in_a_large_network_any_two_members_are_linked_when_one_needs_the_other() {
     let mut times = Times::default();
     for seed in seeds(40) {
@@ -171,6 +172,7 @@ fn in_a_large_network_any_two_members_are_linked_when_one_needs_the_other() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn whatever_happens_both_ends_agree_on_their_carried_link_in_the_end() {
     for seed in seeds(2) {
         let (hosts, hidden) = (6, 3);

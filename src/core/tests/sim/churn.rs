@@ -26,6 +26,7 @@ fn all_are_online(w: &World) -> Result<(), String> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_split_heals_however_many_devices_came_and_went() {
     let [mut usual, mut by_turns] = [Times::default(), Times::default()];
     for seed in seeds(8) {
@@ -70,6 +71,7 @@ fn a_split_heals_however_many_devices_came_and_went() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_newcomer_always_finds_room() {
     let no_headroom = NeighborPolicy { degree: 6, conns_max: 9, ..TIGHT };
     let mut times = Times::default();
@@ -147,6 +149,7 @@ fn a_successor_that_comes_early_joins_unattended_once_the_name_is_free() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn by_default_a_device_stays_listed_until_another_claims_its_name() {
     let mut w = replaced(2, 86_400 * SECOND, true);
     w.run_for(86_500 * SECOND);

@@ -25,6 +25,7 @@ fn rush(w: &mut World, hosts: Range<usize>) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_crowd_makes_each_link_once_and_announces_little() {
     for seed in seeds(40) {
         let mut w = network("a_crowd_makes_each_link_once", seed, 100, AUTO);
@@ -37,6 +38,7 @@ fn a_crowd_makes_each_link_once_and_announces_little() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_slow_crowd_that_pauses_builds_no_full_mesh() {
     for seed in seeds(40) {
         let mut w = network("a_slow_crowd", seed, 50, AUTO);
@@ -51,6 +53,7 @@ fn a_slow_crowd_that_pauses_builds_no_full_mesh() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_crowd_that_fits_into_a_full_mesh_becomes_one() {
     for seed in seeds(40) {
         let mut w = network("a_crowd_that_fits", seed, 32, AUTO);
@@ -60,6 +63,7 @@ fn a_crowd_that_fits_into_a_full_mesh_becomes_one() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_second_crowd_gets_many_links_with_the_first() {
     for seed in seeds(40) {
         let mut w = network("a_second_crowd", seed, 90, AUTO);
@@ -78,6 +82,7 @@ fn a_second_crowd_gets_many_links_with_the_first() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_crowd_comes_together_although_half_of_it_cannot_be_dialled() {
     for seed in seeds(40) {
         let mut w = network("a_crowd_comes_together_although", seed, 60, AUTO);
@@ -88,6 +93,7 @@ fn a_crowd_comes_together_although_half_of_it_cannot_be_dialled() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_crowd_survives_crashes_in_the_lobby() {
     for seed in seeds(25) {
         let mut w = network("a_crowd_survives_crashes", seed, 60, AUTO);
@@ -119,6 +125,7 @@ fn only_the_first_introduction_by_a_dialled_node_causes_dials() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn on_a_lan_a_crowd_and_a_single_newcomer_wait_for_few_timers() {
     let mut starts = Times::default();
     let mut joins = Times::default();

@@ -22,6 +22,7 @@ fn at_rest(test: &'static str, seed: u64, hosts: usize) -> World {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_crash_is_known_by_all_in_half_a_second_and_the_dead_stay_dead() {
     let mut times = Times::default();
     for seed in seeds(8) {
@@ -45,6 +46,7 @@ fn a_crash_is_known_by_all_in_half_a_second_and_the_dead_stay_dead() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_restart_with_the_same_key_is_the_same_node_within_a_second() {
     let mut times = Times::default();
     for seed in seeds(10) {
@@ -70,6 +72,7 @@ fn a_restart_with_the_same_key_is_the_same_node_within_a_second() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_silent_death_is_known_by_all_in_six_seconds() {
     let mut times = Times::default();
     for seed in seeds(8) {
@@ -108,6 +111,7 @@ fn a_silent_death_is_known_by_all_in_six_seconds() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_goodbye_is_shown_as_left_and_not_sought_again() {
     for seed in seeds(4) {
         let mut w = at_rest("a_goodbye_is_shown", seed, 12);
@@ -132,6 +136,7 @@ fn a_goodbye_is_shown_as_left_and_not_sought_again() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn nodes_that_stop_and_go_on_make_nobody_else_look_failed() {
     for seed in seeds(8) {
         let mut w = at_rest("nodes_that_stop_and_go_on", seed, 20);
@@ -157,6 +162,7 @@ fn nodes_that_stop_and_go_on_make_nobody_else_look_failed() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_split_in_halves_heals_by_itself() {
     let (mut times, mut aware) = (Times::default(), Times::default());
     for seed in seeds(10) {
@@ -187,6 +193,7 @@ fn a_split_in_halves_heals_by_itself() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_one_way_cut_is_a_bad_link_and_not_a_death() {
     for seed in seeds(4) {
         let mut w = at_rest("a_one_way_cut", seed, 12);
@@ -208,6 +215,7 @@ fn a_one_way_cut_is_a_bad_link_and_not_a_death() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_node_cut_off_for_a_while_accuses_nobody_when_it_is_back() {
     for seed in seeds(4) {
         let mut w = at_rest("a_node_cut_off", seed, 12);
@@ -230,6 +238,7 @@ fn a_node_cut_off_for_a_while_accuses_nobody_when_it_is_back() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn whatever_mix_of_faults_all_is_well_once_they_end() {
     let mut times = Times::default();
     const HOSTS: usize = 20;

@@ -33,6 +33,7 @@ fn freeze(w: &mut World, victims: &[usize], limit: Duration) -> Duration {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_traffic_of_a_node_does_not_grow_with_the_network() {
     for hosts in [5, 12, 30, 60] {
         let mut w = idle("the_traffic_of_a_node", 1, hosts);
@@ -47,6 +48,7 @@ fn the_traffic_of_a_node_does_not_grow_with_the_network() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_silent_death_is_known_soon_although_most_links_rest() {
     for hosts in [5, 20, 50] {
         let mut times = Times::default();
@@ -60,6 +62,7 @@ fn a_silent_death_is_known_soon_although_most_links_rest() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn nodes_that_fall_silent_together_with_their_watchers_are_noticed() {
     for hosts in [12, 50] {
         let mut times = Times::default();
@@ -74,6 +77,7 @@ fn nodes_that_fall_silent_together_with_their_watchers_are_noticed() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_node_that_hears_nothing_gets_nobody_else_accused() {
     for seed in seeds(40) {
         let mut w = idle("a_node_that_hears_nothing", seed, 40);
@@ -86,6 +90,7 @@ fn a_node_that_hears_nothing_gets_nobody_else_accused() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn short_stalls_cost_no_link() {
     for seed in seeds(40) {
         let mut w = idle("short_stalls_cost_no_link", seed, 40);

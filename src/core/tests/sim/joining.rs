@@ -10,6 +10,7 @@ use crate::engine::world::World;
 use crate::run::{Times, seeds};
 
 #[test]
+#[ignore = "full: slow"]
 fn a_cold_start_of_20_comes_to_rest_in_seconds() {
     let mut times = Times::default();
     for seed in seeds(1) {
@@ -22,6 +23,7 @@ fn a_cold_start_of_20_comes_to_rest_in_seconds() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_cold_start_of_50_comes_to_rest_in_seconds() {
     let mut times = Times::default();
     for seed in seeds(40) {
@@ -34,6 +36,7 @@ fn a_cold_start_of_50_comes_to_rest_in_seconds() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_joiner_is_known_by_all_within_half_a_second() {
     let mut times = Times::default();
     for seed in seeds(8) {
@@ -55,6 +58,7 @@ fn a_joiner_is_known_by_all_within_half_a_second() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn everyone_starting_at_once_and_knowing_everyone_ends_with_one_link_for_each_pair() {
     let mut times = Times::default();
     for seed in seeds(4) {
@@ -67,6 +71,7 @@ fn everyone_starting_at_once_and_knowing_everyone_ends_with_one_link_for_each_pa
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_lossy_slow_network_comes_to_rest_too() {
     let mut times = Times::default();
     for seed in seeds(8) {
@@ -88,6 +93,7 @@ fn a_lossy_slow_network_comes_to_rest_too() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn digests_alone_repair_what_a_third_of_lost_gossip_leaves() {
     let mut times = Times::default();
     for seed in seeds(8) {
@@ -111,6 +117,7 @@ fn digests_alone_repair_what_a_third_of_lost_gossip_leaves() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_pair_that_can_never_link_still_knows_everything_of_one_another() {
     for seed in seeds(4) {
         let mut w = World::new("a_pair_that_can_never_link", seed, 12, Weather::default());
@@ -132,6 +139,7 @@ fn a_pair_that_can_never_link_still_knows_everything_of_one_another() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_shout_is_heard_by_everyone_once() {
     for seed in seeds(8) {
         let mut w = World::new("a_shout_is_heard", seed, 12, Weather::default());

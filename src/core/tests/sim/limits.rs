@@ -37,6 +37,7 @@ fn connected(w: &World) -> Result<(), String> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_newcomer_joins_nodes_that_accept_no_more_links() {
     for seed in seeds(100) {
         for (hosts, limit) in [(6, 4), (12, 4), (40, 4), (8, 1)] {
@@ -57,6 +58,7 @@ fn a_newcomer_joins_nodes_that_accept_no_more_links() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn two_parts_that_accept_no_more_links_merge() {
     for seed in seeds(100) {
         let mut w = limited("two_parts_that_accept", seed, 24, 4);
@@ -72,6 +74,7 @@ fn two_parts_that_accept_no_more_links_merge() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_service_reaches_a_full_node_without_a_stream_of_dials() {
     for seed in seeds(40) {
         let mut w = limited("a_service_reaches_a_full_node", seed, 12, 4);

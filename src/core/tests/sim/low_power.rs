@@ -41,6 +41,7 @@ fn beats_in(w: &mut World, span: Duration) -> u64 {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_idle_link_carries_a_heartbeat_every_45_seconds_and_no_pings() {
     for seed in seeds(25) {
         let mut w = resting("an_idle_link_carries", seed, 2);

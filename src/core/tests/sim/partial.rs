@@ -99,6 +99,7 @@ fn a_large_network_comes_to_rest_with_few_links_each_and_everyone_knowing_all() 
 
 /// A network made by `World::settle` must be like one after a cold start.
 #[test]
+#[ignore = "full: slow"]
 fn a_network_that_is_there_already_is_as_one_that_has_grown() {
     for (plan, seed) in [(PLAN, 1), (AUTO, 2)] {
         let mut w = network("a_network_that_is_there_already", seed, 100, plan);
@@ -109,7 +110,7 @@ fn a_network_that_is_there_already_is_as_one_that_has_grown() {
 }
 
 #[test]
-#[ignore = "system: takes long"]
+#[ignore = "full: slow"]
 fn nodes_that_start_together_do_not_all_ping_together() {
     // On average a node hears a ping every 30 seconds, and a service every two minutes.
     for (quiet, expected) in [(false, 70..150), (true, 18..37)] {
@@ -136,6 +137,7 @@ fn nodes_that_start_together_do_not_all_ping_together() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_small_network_is_full_and_a_large_one_is_not() {
     for seed in seeds(20) {
         let mut w = network("a_small_network_is_full", seed, 44, AUTO);
@@ -167,6 +169,7 @@ fn a_small_network_is_full_and_a_large_one_is_not() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn when_half_of_them_die_the_rest_stays_together() {
     let mut times = Times::default();
     for seed in seeds(20) {
@@ -191,6 +194,7 @@ fn when_half_of_them_die_the_rest_stays_together() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_split_of_a_large_network_heals_by_itself() {
     let mut times = Times::default();
     for seed in seeds(20) {
@@ -208,6 +212,7 @@ fn a_split_of_a_large_network_heals_by_itself() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_crash_in_a_large_network_is_known_by_all_within_a_second() {
     let mut times = Times::default();
     for seed in seeds(20) {
@@ -228,6 +233,7 @@ fn a_crash_in_a_large_network_is_known_by_all_within_a_second() {
 
 /// Links are known within two seconds of the last change, whatever came before.
 #[test]
+#[ignore = "full: slow"]
 fn after_churn_every_graph_is_the_truth_within_two_seconds() {
     let mut times = Times::default();
     for seed in seeds(10) {
@@ -271,7 +277,7 @@ fn after_churn_every_graph_is_the_truth_within_two_seconds() {
 /// One victim, 30 honest nodes in networks of their own, and 60 attackers in two networks. All attackers dial the
 /// victim.
 #[test]
-#[ignore = "system: takes long"]
+#[ignore = "full: slow"]
 fn whom_attackers_of_two_networks_surround_has_honest_links_of_its_own() {
     const HONEST: usize = 30;
     const ATTACKERS: usize = 60;

@@ -166,6 +166,7 @@ impl Cluster {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_query_runs_at_most_once_and_its_report_is_exact_despite_loss_partitions_and_restarts() {
     const HOSTS: usize = 12;
     for seed in seeds(8) {
@@ -200,7 +201,7 @@ fn a_query_runs_at_most_once_and_its_report_is_exact_despite_loss_partitions_and
 }
 
 #[test]
-#[ignore = "system: takes long"]
+#[ignore = "full: slow"]
 fn two_hundred_nodes_answer_before_any_retry() {
     for seed in seeds(200) {
         let plan = NeighborPolicy { degree: 8, ..PARTIAL };

@@ -26,6 +26,7 @@ fn send(w: &mut World, host: usize, peer: NodeId) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn data_on_a_dead_connection_reveals_it_within_the_failure_timeout() {
     let mut times = Times::default();
     for seed in seeds(8) {
@@ -70,6 +71,7 @@ fn the_end_that_cannot_be_dialled_does_not_wait_for_a_second_timeout() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_connection_that_dies_again_and_again_is_replaced_as_quickly_each_time() {
     let mut w = services("a_connection_that_dies_again", 1, 8, 8, AUTO);
     for _ in 0..12 {
@@ -82,6 +84,7 @@ fn a_connection_that_dies_again_and_again_is_replaced_as_quickly_each_time() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_node_started_by_hand_pings_every_member_every_five_seconds() {
     for hosts in [2, 5, 12, 30] {
         let mut w = network("a_node_started_by_hand", 1, hosts, AUTO);
@@ -110,6 +113,7 @@ fn round_trips_are_true(w: &World) -> Result<(), String> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_lasting_change_of_a_round_trip_shows_in_15_seconds_or_on_a_service_in_60() {
     for (hosts, quiet, limit) in
         [(5, false, 15), (20, false, 15), (5, true, 60), (20, true, 60), (50, true, 60)]
@@ -141,6 +145,7 @@ fn the_slow_samples_of_a_busy_start_do_not_linger() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn in_a_large_network_a_small_rise_is_announced_only_if_it_lasts() {
     let mut w = network("in_a_large_network_a_small_rise", 1, 50, AUTO);
     w.net.weather.delay = (SECOND / 5000, SECOND / 2500);

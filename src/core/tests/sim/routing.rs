@@ -69,6 +69,7 @@ fn a_probe_goes_over_another_host_where_there_is_no_link() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn every_probe_ends_while_hosts_come_and_go_and_arrives_as_long_as_a_way_is_left() {
     let (mut arrived, mut lost) = (0u32, Vec::new());
     for seed in seeds(8) {
@@ -113,6 +114,7 @@ fn every_probe_ends_while_hosts_come_and_go_and_arrives_as_long_as_a_way_is_left
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn in_a_partial_mesh_everybody_is_reached_also_while_a_third_is_killed() {
     let (mut longest, mut arrived, mut lost) = (0, 0u32, 0u32);
     for seed in seeds(80) {

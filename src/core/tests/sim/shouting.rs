@@ -47,6 +47,7 @@ fn shout(w: &mut World, author: usize, sent: &mut Vec<String>, count: usize, byt
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn shouts_reach_all_that_stay_online_despite_dead_connections_loss_and_churn() {
     const STAYING: usize = 9;
     const HOSTS: usize = 14;
@@ -82,6 +83,7 @@ fn shouts_reach_all_that_stay_online_despite_dead_connections_loss_and_churn() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_fast_author_is_slowed_and_then_refused_and_loses_nothing() {
     for seed in seeds(100) {
         let mut w = services("a_fast_author", seed, 18, 18, plan_for(seed));
@@ -98,6 +100,7 @@ fn a_fast_author_is_slowed_and_then_refused_and_loses_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn both_sides_of_a_split_catch_up_although_an_author_has_restarted() {
     for seed in seeds(20) {
         let mut w = services("both_sides_of_a_split", seed, 10, 10, plan_for(seed));
@@ -121,6 +124,7 @@ fn both_sides_of_a_split_catch_up_although_an_author_has_restarted() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_new_or_restarted_node_gets_no_earlier_shout_whatever_its_clock_says() {
     for seed in seeds(20) {
         let mut w = services("a_new_or_restarted_node", seed, 9, 8, plan_for(seed));
@@ -139,6 +143,7 @@ fn a_new_or_restarted_node_gets_no_earlier_shout_whatever_its_clock_says() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_gap_that_has_left_the_buffer_is_reported_and_holds_nothing_back() {
     for seed in seeds(50) {
         let mut w = services("a_gap_that_has_left", seed, 6, 6, plan_for(seed));
@@ -155,6 +160,7 @@ fn a_gap_that_has_left_the_buffer_is_reported_and_holds_nothing_back() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_full_buffer_drops_the_oldest_shouts_and_each_is_reported() {
     let mut w = services("a_full_buffer", 2, 5, 5, plan_for(2));
     let mut sent = vec![Vec::new(); 4];

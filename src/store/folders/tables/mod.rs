@@ -322,7 +322,7 @@ impl Tables {
         take: impl Fn(&[u8], &[u8]) -> Option<T>,
     ) -> Result<Vec<T>, DbError> {
         let mut found = Vec::new();
-        self.visit(table, begin, begin, |key, value| {
+        self.visit(table, begin, begin, &mut |key, value| {
             found.extend(take(key, value));
             ControlFlow::Continue(())
         })?;
@@ -335,7 +335,7 @@ impl Tables {
         table: Table,
         prefix: &[u8],
         from: &[u8],
-        mut visit: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>,
+        visit: &mut RowVisitor,
     ) -> Result<(), DbError> {
         self.guarded(|database| {
             let table = match database.begin_read()?.open_table(table) {
@@ -358,34 +358,40 @@ impl Tables {
         &self,
         run: impl FnOnce(&Database) -> Result<T, redb::Error>,
     ) -> Result<T, DbError> {
-        let nowhere = PathBuf::from("in memory");
-        let path = self.path.as_ref().unwrap_or(&nowhere);
-        let database = {
-            let mut held = self.database.lock().unwrap_or_else(PoisonError::into_inner);
-            match &*held {
-                Some(database) => Arc::clone(database),
-                None => {
-                    let database = match &self.path {
-                        Some(path) => {
-                            let opened = SPEC.open(path, CheckLevel::Whole);
-                            opened.map_err(|why| SPEC.failed(path, why))?.0
-                        }
-                        None => SPEC.in_memory()?,
-                    };
-                    Arc::clone(held.insert(Arc::new(database)))
-                }
-            }
-        };
+        let database = self.opened()?;
         // If the file is damaged while the daemon runs, redb may panic instead of returning an error.
-        let done = catch_unwind(AssertUnwindSafe(|| run(&database)));
-        if self.path.is_some() && !matches!(done, Ok(Ok(_))) {
-            let mut held = self.database.lock().unwrap_or_else(PoisonError::into_inner);
-            held.take_if(|current| Arc::ptr_eq(current, &database));
+        match catch_unwind(AssertUnwindSafe(|| run(&database))) {
+            Ok(Ok(done)) => Ok(done),
+            Ok(Err(error)) => Err(DbError::at(SPEC.name, self.close_failed(&database), error)),
+            Err(_) => Err(DbError::Broken(self.close_failed(&database).to_owned())),
         }
-        let done = done.map_err(|_| DbError::Broken(path.clone()))?;
-        done.map_err(|source| DbError::at(SPEC.name, path, source))
+    }
+
+    fn opened(&self) -> Result<Arc<Database>, DbError> {
+        let mut held = self.database.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(database) = &*held {
+            return Ok(Arc::clone(database));
+        }
+        let database = match &self.path {
+            Some(path) => {
+                SPEC.open(path, CheckLevel::Whole).map_err(|why| SPEC.failed(path, why))?.0
+            }
+            None => SPEC.in_memory()?,
+        };
+        Ok(Arc::clone(held.insert(Arc::new(database))))
+    }
+
+    /// Closes a database on the disk after an error, and returns its path for the message.
+    fn close_failed(&self, database: &Arc<Database>) -> &Path {
+        let Some(path) = &self.path else { return Path::new("in memory") };
+        let mut held = self.database.lock().unwrap_or_else(PoisonError::into_inner);
+        held.take_if(|current| Arc::ptr_eq(current, database));
+        path
     }
 }
+
+/// Takes a key and a value. It is not generic, so that redb's iterator is compiled once.
+type RowVisitor<'a> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'a;
 
 fn item_change(id: &FolderId, item: Item, value: Option<Vec<u8>>) -> RowChange {
     RowChange { table: ITEMS, key: key(id, &[item as u8]), value }

@@ -81,7 +81,7 @@ impl Tables {
         first: Source,
     ) -> Result<Vec<Source>, DbError> {
         let mut sources = Vec::new();
-        self.visit(SOURCES, &key(id, hash), &first.key(id, hash), |key, _| {
+        self.visit(SOURCES, &key(id, hash), &first.key(id, hash), &mut |key, _| {
             sources.extend(Source::of_key(key));
             if sources.len() < SOURCES_MAX {
                 ControlFlow::Continue(())
@@ -115,15 +115,18 @@ impl Tables {
         mut visit: impl FnMut(&str, HistoryRow) -> ControlFlow<()>,
     ) -> Result<(), DbError> {
         let after = record_key(id, after.0, after.1);
-        self.visit(HISTORY, &key(id, scope.as_bytes()), &after, |key, value| {
-            match path_of(key)
+        self.visit(
+            HISTORY,
+            &key(id, scope.as_bytes()),
+            &after,
+            &mut |key, value| match path_of(key)
                 .filter(|path| key != after && is_within(path, scope))
                 .zip(decode(value))
             {
                 Some((path, row)) => visit(path, row),
                 None => ControlFlow::Continue(()),
-            }
-        })
+            },
+        )
     }
 
     /// Changes records in one transaction.

@@ -157,7 +157,7 @@ impl Tables {
                 .collect()
         };
         let prefix = key(id, prefix.as_bytes());
-        self.visit(ROWS, &prefix, &prefix, |key, value| {
+        self.visit(ROWS, &prefix, &prefix, &mut |key, value| {
             if let Some((path, (row, _))) =
                 path_in(key).filter(|path| !unsaved.contains_key(*path)).zip(decode_row(value))
             {
@@ -213,15 +213,18 @@ impl Tables {
         after: &str,
         mut visit: impl FnMut(&str, Row, u64) -> ControlFlow<()>,
     ) -> Result<(), DbError> {
-        self.visit(ROWS, &key(id, scope.as_bytes()), &key(id, after.as_bytes()), |key, value| {
-            match path_in(key)
+        self.visit(
+            ROWS,
+            &key(id, scope.as_bytes()),
+            &key(id, after.as_bytes()),
+            &mut |key, value| match path_in(key)
                 .filter(|path| *path != after && is_within(path, scope))
                 .zip(decode_row(value))
             {
                 Some((path, (row, since_ms))) => visit(path, row, since_ms),
                 None => ControlFlow::Continue(()),
-            }
-        })
+            },
+        )
     }
 
     /// The index of a folder.
@@ -244,11 +247,16 @@ impl Tables {
         after: &str,
         mut visit: impl FnMut(&str, Entry) -> ControlFlow<()>,
     ) -> Result<(), DbError> {
-        self.visit(PARKED, &key(id, scope.as_bytes()), &key(id, after.as_bytes()), |key, value| {
-            let path = path_in(key).filter(|path| *path != after && is_within(path, scope));
-            path.zip(decode(value))
-                .map_or(ControlFlow::Continue(()), |(path, one)| visit(path, one))
-        })
+        self.visit(
+            PARKED,
+            &key(id, scope.as_bytes()),
+            &key(id, after.as_bytes()),
+            &mut |key, value| {
+                let path = path_in(key).filter(|path| *path != after && is_within(path, scope));
+                path.zip(decode(value))
+                    .map_or(ControlFlow::Continue(()), |(path, one)| visit(path, one))
+            },
+        )
     }
 
     /// Parks all rows of a folder, or none if that fails.

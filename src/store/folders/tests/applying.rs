@@ -51,6 +51,7 @@ fn a_new_content_replaces_only_what_the_index_knows() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_partial_file_serves_after_a_restart_and_for_a_newer_version() {
     let bench = Bench::new();
     let mut bytes: Vec<u8> = (0..3 * PIECE + 1).map(|i| 1 + (i / 1_000 % 250) as u8).collect();
@@ -103,6 +104,7 @@ fn with_each_failure(change: impl Fn(&Bench) -> Apply, check: impl Fn(&Bench)) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_replacement_that_fails_at_any_step_loses_nothing() {
     let change = |bench: &Bench| {
         bench.fetch("d/x", b"new");
@@ -128,6 +130,7 @@ fn a_replacement_that_fails_at_any_step_loses_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_new_file_that_fails_at_any_step_is_whole_or_absent() {
     let change = |bench: &Bench| {
         bench.fetch("d/y", b"new");
@@ -152,6 +155,7 @@ fn a_new_file_is_private_and_executable_only_if_its_entry_says_so() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_conflict_that_fails_at_any_step_keeps_the_loser_in_the_folder() {
     let change = |bench: &Bench| {
         bench.fetch("d/x", b"new");
@@ -170,6 +174,7 @@ fn a_conflict_that_fails_at_any_step_keeps_the_loser_in_the_folder() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_deletion_or_move_that_fails_at_any_step_loses_nothing() {
     let has_one_copy =
         |bench: &Bench| assert_eq!([bench.texts(""), bench.texts(".kith/trash")].concat(), ["old"]);

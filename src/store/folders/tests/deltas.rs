@@ -58,6 +58,7 @@ fn edited(old: &[u8]) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn insertions_appends_and_cuts_send_little() {
     let old = noise(1, 5 * PIECE + 77);
     let appended = [&old[..], b"one more line\n"].concat();
@@ -68,6 +69,7 @@ fn insertions_appends_and_cuts_send_little() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_wrong_chunk_list_or_slice_falls_back_to_the_whole_piece() {
     let old = noise(1, 2 * PIECE);
     let spoilers: [fn(Part, &mut [u8]); 3] = [
@@ -85,6 +87,7 @@ fn a_wrong_chunk_list_or_slice_falls_back_to_the_whole_piece() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_basis_that_changes_or_vanishes_meanwhile_spoils_nothing() {
     let old = noise(1, 3 * PIECE);
     for replacement in [Some(noise(2, old.len())), Some(vec![1]), None] {
@@ -118,6 +121,7 @@ fn requests_reveal_nothing_about_an_unpublished_version() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn zeros_that_replace_data_are_written() {
     let old = noise(1, 4 * PIECE);
     let new = [&old[..PIECE / 2], &vec![0; 2 * PIECE], &old[PIECE..], &[0; 100]].concat();
@@ -142,6 +146,7 @@ fn a_version_that_was_given_up_no_longer_writes_to_the_partial_file() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_edited_file_under_a_new_name_is_built_from_the_old_one() {
     let old = noise(1, 9 * PIECE);
     let appended = [&old[..], b"one more line\n"].concat();

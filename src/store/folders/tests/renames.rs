@@ -42,6 +42,7 @@ fn a_move_takes_no_changed_file_and_replaces_no_new_one() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_file_survives_a_failure_of_any_step_and_a_restart() {
     for failures in [1, i64::MAX] {
         for succeeding in 0.. {
@@ -131,6 +132,7 @@ fn a_file_that_is_made_during_a_rename_stays_where_a_rule_keeps_it_private() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_log_is_not_published_if_its_directory_is_renamed_at_any_step_of_a_scan() {
     for steps in 1.. {
         let bench = Bench::new();
@@ -156,6 +158,7 @@ fn a_log_is_not_published_if_its_directory_is_renamed_at_any_step_of_a_scan() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_directory_survives_a_failure_of_any_step_and_a_restart() {
     for failures in [1, i64::MAX] {
         for succeeding in 0.. {

@@ -43,6 +43,7 @@ fn a_scan_finds_what_differs_and_nothing_twice() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_full_scan_of_many_pages_of_the_index_finds_exactly_the_differences() {
     let bench = Bench::new();
     // The walk takes these directories in another order than the index.

@@ -202,6 +202,7 @@ fn checks_after_a_kill(dir: &Path, letters: usize) -> u64 {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_large_file_is_checked_whole_only_after_a_kill_in_the_midst_of_writing() {
     let tmp = tempfile::tempdir().unwrap();
     let store = opened(tmp.path(), LIMITS);
@@ -265,6 +266,7 @@ fn a_daemon_that_will_be_killed() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_kill_leaves_whole_commits_and_all_that_were_said_to_be_safe() {
     let tmp = tempfile::tempdir().unwrap();
     let mut safe = 0;

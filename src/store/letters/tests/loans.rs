@@ -59,6 +59,7 @@ fn each_letter_is_lent_once_and_the_counts_are_true() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_portion_is_found_behind_any_number_of_lent_letters() {
     let (store, now) = (filled(6_000), Instant::now());
     assert_eq!(lend(&store, None, 5_000, now).letters.len(), 5_000);

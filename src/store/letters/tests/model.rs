@@ -325,6 +325,7 @@ proptest! {
     })]
 
     #[test]
+    #[ignore = "full: slow"]
     fn a_store_does_what_the_model_says(
         batches in vec((vec(change(), 0..8), prop::bool::weighted(0.2)), 1..16),
     ) {

@@ -155,6 +155,7 @@ fn those_finished_first_are_forgotten_first() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_smaller_history_is_reached_in_steps() {
     let store = memory(LIMITS);
     let finished = |n| write_letter(out(n, 1, LetterState::Failed), text(n));
@@ -169,6 +170,7 @@ fn a_smaller_history_is_reached_in_steps() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_sweep_removes_what_has_expired_and_no_more_than_it_may() {
     let store = memory(LIMITS);
     let batch: Vec<_> = (1..=50).map(|n| keep(1, n, 10)).collect();

@@ -148,6 +148,7 @@ fn a_link_never_takes_the_place_of_what_is_there() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn thousands_of_small_files_are_synced_together() {
     let play = Play::new();
     for n in 0..3_000 {

@@ -15,7 +15,6 @@ use crate::folders::replica::code::RecoveryCode;
 use crate::folders::replica::host::{Host, HostState};
 use crate::folders::replica::job::{Done, Draft, GrantPlan, LocalFiles, ReplicaJob, Task};
 use crate::folders::replica::keys::{SecretKey, public_keys};
-use crate::folders::replica::log::{Keyring, Position};
 use crate::folders::replica::protocol::{
     Conversation, ReplicaError, ReplicaRequest, ReplicaResponse, ReplicaSummary, Right,
 };
@@ -23,7 +22,7 @@ use crate::folders::replica::record::{
     Condition, LogRecord, PathChange, RecordContent, RecordHeader, StoredEntry,
 };
 use crate::folders::replica::recovery::{RecoveryError, RecoveryTarget};
-use crate::folders::replica::{FORMAT, decode, encode};
+use crate::folders::replica::{FORMAT, Keyring, Position, decode, encode};
 use crate::folders::{FolderKey, Version};
 use crate::mesh::NodeId;
 use crate::mesh::seeded_rng::SeededRng;
@@ -58,16 +57,20 @@ pub fn content_of(bytes: &[u8]) -> Content {
     Content { bytes: bytes.len() as u64, hash: hash.into() }
 }
 
-impl LocalFiles for &[u8] {
+struct OneFile<'a>(&'a [u8]);
+
+impl LocalFiles for OneFile<'_> {
     fn read(&self, _: &FileState, part: Part) -> Option<Vec<u8>> {
-        let Part::Piece(piece) = part else { return Some(list_of(self)) };
-        self.chunks(PIECE).nth(piece as usize).map(Vec::from)
+        let Part::Piece(piece) = part else { return Some(list_of(self.0)) };
+        self.0.chunks(PIECE).nth(piece as usize).map(Vec::from)
     }
 }
 
-impl RecoveryTarget for Files {
+struct Recovered(Files);
+
+impl RecoveryTarget for Recovered {
     fn put(&mut self, path: &str, _: &Entry, _: u32, bytes: Option<&[u8]>) -> bool {
-        self.entry(path.into()).or_default().extend(bytes.unwrap_or(b"damaged"));
+        self.0.entry(path.into()).or_default().extend(bytes.unwrap_or(b"damaged"));
         true
     }
 }
@@ -157,7 +160,7 @@ impl Bench {
             keyring,
         };
         let seed = Sha256::digest(encode(&self.transcript.len())).into();
-        let done = job.run(self, &file, None, &device(), seed);
+        let done = job.run(self, &OneFile(file), None, &device(), seed);
         self.answers.clear();
         done
     }
@@ -254,9 +257,9 @@ impl Bench {
         let moment =
             at_ms.map_or(Moment::Latest, |at_ms| Moment::Time { at_ms, now_ms: self.unix_ms });
         let mut recovery = Archive::open(self, &code())?.state(self, moment)?;
-        let mut files = Files::new();
+        let mut files = Recovered(Files::new());
         recovery.write(self, &mut files, |_| true)?;
-        Ok((files, recovery.is_whole && recovery.is_dated))
+        Ok((files.0, recovery.is_whole && recovery.is_dated))
     }
 
     #[track_caller]

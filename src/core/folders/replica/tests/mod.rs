@@ -1,13 +1,11 @@
-//! Tests of the format and the host, with real bytes. The members' decisions are tested in the folder simulator.
+//! Tests of the format's private parts. Those of the host are the program `tests/replicas`.
 
+#[allow(dead_code, reason = "the tests of the host use the rest")]
 mod bench;
-mod damage;
-mod durability;
-mod expiry;
+#[allow(dead_code, reason = "the tests of the host use the rest")]
 mod memory;
 mod packs;
 mod parsers;
-mod recovery;
 
 use super::packs::Storage;
 use super::protocol::Denial;

@@ -27,6 +27,7 @@ fn items_that_are_added_together_overfill_no_pack() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_pack_that_the_last_release_has_overfilled_is_read_whole() {
     let disk = Arc::new(Memory::default());
     let mut bytes = Vec::new();

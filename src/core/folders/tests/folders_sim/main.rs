@@ -41,7 +41,7 @@ fn for_seeds(default: u64, test: impl Fn(u64) + Send + Copy + 'static) {
     assert!(
         failed.is_empty(),
         "seeds {failed:?} failed; replay one with\n\
-         KITH_SIM_SEED={} cargo test --test folders_sim {}",
+         KITH_SIM_SEED={} cargo test-optimised --test folders_sim {} -- --include-ignored",
         failed[0],
         std::thread::current().name().unwrap_or_default()
     );
@@ -59,24 +59,28 @@ fn two_members_that_are_always_linked_have_the_same_folder() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn after_any_faults_all_folders_are_equal_and_nothing_that_was_saved_is_gone() {
     let storm = Storm { changes: 60, faults: 20, ..Storm::default() };
     for_each_seed(move |seed| storm.run(seed, Setup { submounts: true, ..some_members(seed) }));
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_copy_that_only_receives_changes_nobody_else() {
     let storm = Storm { changes: 40, faults: 10, disasters: 2, commands: 3, ..Storm::default() };
     for_each_seed(move |seed| storm.run(seed, Setup { receive_only: true, ..some_members(seed) }));
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn who_can_only_read_has_the_same_and_changes_nothing() {
     let storm = Storm { changes: 40, faults: 10, disasters: 2, commands: 3, ..Storm::default() };
     for_each_seed(move |seed| storm.run(seed, Setup { reads_only: true, ..some_members(seed) }));
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn members_that_are_not_linked_find_each_other() {
     let storm = Storm { changes: 20, faults: 6, ..Storm::default() };
     for_each_seed(move |seed| {
@@ -88,6 +92,7 @@ fn members_that_are_not_linked_find_each_other() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn members_behind_a_small_relay_converge_after_any_faults() {
     let storm = Storm { changes: 40, faults: 12, ..Storm::default() };
     for_each_seed(move |seed| {
@@ -98,6 +103,7 @@ fn members_behind_a_small_relay_converge_after_any_faults() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_laws_hold_on_links_that_are_opened_on_demand() {
     let storm = Storm {
         changes: 60,
@@ -114,24 +120,28 @@ fn the_laws_hold_on_links_that_are_opened_on_demand() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn rollbacks_and_restored_backups_destroy_nothing_on_other_machines() {
     let storm = Storm { changes: 60, disasters: 5, commands: 4, ..Storm::default() };
     for_each_seed(move |seed| storm.run(seed, some_members(seed)));
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn ignored_files_stay_private_and_are_never_deleted_elsewhere() {
     let storm = Storm { changes: 60, filter_changes: 10, faults: 4, ..Storm::default() };
     for_each_seed(move |seed| storm.run(seed, some_members(seed)));
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_member_that_offers_an_overtaken_deletion_is_told_of_the_edit() {
     let storm = Storm { changes: 60, filter_changes: 10, faults: 4, ..Storm::default() };
     storm.run(500, some_members(500));
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_laws_hold_when_everything_happens_at_once() {
     let storm = Storm {
         changes: 60,

@@ -25,11 +25,13 @@ fn apart(seed: u64) -> Setup {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn members_that_never_meet_converge_after_any_faults() {
     for_seeds(SEEDS, |seed| FAULTS.run(seed, Setup { submounts: true, ..apart(seed) }));
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn members_that_never_meet_keep_the_laws_when_everything_happens_at_once() {
     for_seeds(SEEDS, |seed| {
         EVERYTHING.run(seed, Setup { confirm_deletes: seed & 2 == 0, ..apart(seed) })
@@ -37,6 +39,7 @@ fn members_that_never_meet_keep_the_laws_when_everything_happens_at_once() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn members_that_never_meet_take_nothing_from_one_that_only_receives() {
     let storm = Storm { changes: 40, disasters: 2, commands: 3, ..FAULTS };
     for_seeds(SEEDS, move |seed| {
@@ -45,12 +48,14 @@ fn members_that_never_meet_take_nothing_from_one_that_only_receives() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn members_that_never_meet_converge_over_relayed_links() {
     let storm = Storm { changes: 40, disasters: 2, commands: 3, ..FAULTS };
     for_seeds(SEEDS, move |seed| storm.run(seed, Setup { relay: Some(16), ..apart(seed) }));
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_laws_hold_with_two_replicas_and_links_between_the_members() {
     for_seeds(SEEDS / 2, |seed| {
         EVERYTHING.run(
@@ -66,6 +71,7 @@ fn the_laws_hold_with_two_replicas_and_links_between_the_members() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn members_that_never_meet_lose_nothing_while_the_replica_loses_data() {
     for_seeds(SEEDS, |seed| FAULTS.run(seed, Setup { replica_damages: 4, ..apart(seed) }));
 }

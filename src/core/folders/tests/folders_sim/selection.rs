@@ -158,22 +158,26 @@ fn select_in_a_storm(seed: u64) -> u64 {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn no_include_exclude_or_free_deletes_a_file_elsewhere_or_loses_its_last_copy() {
     for_seeds(1_000, |seed| _ = select_in_a_storm(seed));
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn those_storms_free_files() {
     assert!((1..=8).map(select_in_a_storm).sum::<u64>() > 20);
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_laws_hold_while_people_edit_and_select() {
     let storm = Storm { changes: 50, selections: 10, faults: 6, ..Storm::default() };
     for_each_seed(move |seed| storm.run(seed, some_members(seed)));
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn they_hold_with_rollbacks_and_changing_rules() {
     let storm = Storm {
         changes: 50,
@@ -188,6 +192,7 @@ fn they_hold_with_rollbacks_and_changing_rules() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn they_hold_with_an_encrypted_replica() {
     let storm = Storm { changes: 24, selections: 6, ..Storm::default() };
     for_seeds(20, move |seed| storm.run(seed, Setup { replicas: 1, ..some_members(seed) }));
@@ -214,6 +219,7 @@ fn a_member_that_is_away_or_too_old_is_named_at_once_and_confirms_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_listing_during_the_first_scan_is_whole_or_says_that_it_is_not() {
     let mut during_a_scan = 0;
     for seed in 1..=20 {
@@ -256,6 +262,7 @@ fn a_query_without_the_key_learns_nothing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_change_that_is_withdrawn_by_an_exclusion_leaves_no_backlog() {
     Storm { changes: 50, selections: 10, faults: 6, ..Storm::default() }.run(37, some_members(37));
 }

@@ -116,6 +116,7 @@ fn what_was_written_before_the_clock_was_right_leaves_after_a_restart() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_letter_whose_time_ran_out_while_its_writer_was_off_is_tried_for_as_long_again_and_then_ends() {
     let mut w = world(4, 0);
     w.crash(0, ms(50));

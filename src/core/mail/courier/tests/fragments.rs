@@ -24,6 +24,7 @@ fn through(w: &World, from: usize, n: usize) -> BTreeMap<NodeId, usize> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn fragments_go_through_different_relays_where_there_are_enough() {
     // `most` is the largest number of fragments of one letter that go through the same volunteer.
     for (volunteers, most) in [(15, 1), (12, 1), (10, 1), (7, 1), (5, 1), (4, 2), (3, 2), (2, 3)] {
@@ -65,6 +66,7 @@ fn two_of_five_may_be_lost_and_a_third_is_asked_for() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn large_letters_arrive_whole_over_bad_paths() {
     for seed in 30..33 {
         let mut w =
@@ -85,6 +87,7 @@ fn large_letters_arrive_whole_over_bad_paths() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn halves_of_letters_are_bounded_and_given_up() {
     let mut w = World::new(6, 40, policy());
     w.start_all();

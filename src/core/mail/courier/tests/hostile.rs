@@ -51,6 +51,7 @@ fn letters_that_were_not_asked_for_are_not_opened() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn floods_of_questions_are_answered_in_bounds() {
     let mut w = world(4, 2);
     w.configure(0, |policy| policy.relay.mailbox = true);

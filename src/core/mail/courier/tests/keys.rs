@@ -5,6 +5,7 @@ use super::world::*;
 use crate::mail::keys::MailKeys;
 
 #[test]
+#[ignore = "full: slow"]
 fn keys_change_under_traffic_and_nothing_is_lost() {
     let mut w = world(6, 1);
     w.weather.delay = (ms(1), ms(80));

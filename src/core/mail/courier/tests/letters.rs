@@ -352,6 +352,7 @@ fn a_letter_expires_in_time_and_not_before_it_is_safe() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_thousand_letters_arrive_in_whatever_order_they_travel() {
     let mut w = world(8, 12);
     // Later packets overtake earlier ones.
@@ -478,6 +479,7 @@ fn full_lanes_and_loss_only_cost_time() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_disk_that_is_far_behind_is_no_place_to_put_more() {
     let mut w = world(4, 18);
     w.weather.disk = (secs(60), secs(60));
@@ -491,6 +493,7 @@ fn a_disk_that_is_far_behind_is_no_place_to_put_more() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn texts_in_memory_are_bounded_and_all_arrive() {
     let mut w = World::new(8, 17, policy_with(|policy| policy.letters.body_bytes_max = 1 << 20));
     // These limits are so high that no packet is refused.

@@ -152,6 +152,7 @@ fn a_receipt_for_a_sender_that_is_away_waits_in_its_mailbox() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_thousand_letters_are_fetched_in_bounded_rounds() {
     let (mut w, boxes) = with_boxes(8, 3, 3);
     w.crash(1, ms(50));
@@ -244,6 +245,7 @@ fn a_letter_whose_mailbox_dies_is_left_at_another_one() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn promises_are_renewed_and_last() {
     let (mut w, boxes) = with_boxes(6, 3, 7);
     let listed = |w: &World| {
@@ -291,6 +293,7 @@ fn with_a_full_inbox_mailboxes_are_not_asked_without_a_pause() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn letters_of_strangers_over_the_limit_do_not_stand_in_the_way_of_others() {
     let (mut w, _) = with_boxes(8, 2, 9);
     w.crash(1, ms(50));
@@ -313,6 +316,7 @@ fn letters_of_strangers_over_the_limit_do_not_stand_in_the_way_of_others() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_reader_that_dies_while_it_fetches_loses_nothing() {
     for seed in 0..20 {
         let (mut w, _) = with_boxes(7, 2, 100 + seed);

@@ -176,6 +176,7 @@ fn letters_for_us_do_not_count_and_copies_of_them_do() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_full_table_of_replays_takes_a_new_key() {
     let mut a = Alone::new();
     a.w.configure(0, |policy| policy.relay.packets_per_second_per_link = 100_000_000);

@@ -61,6 +61,7 @@ fn only_volunteers_with_good_keys_that_are_there() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn of_n_paths_the_first_n_are_different_and_none_comes_twice_running() {
     for volunteers in 1..=6 {
         let members = members(2 + volunteers, |_| {});
@@ -89,6 +90,7 @@ fn of_n_paths_the_first_n_are_different_and_none_comes_twice_running() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn ten_thousand_letters_through_eight_volunteers_never_go_the_same_way_twice_running() {
     let members = members(10, |_| {});
     let (mut selector, mut rng) = (PathSelector::default(), SeededRng::new(1));
@@ -124,6 +126,7 @@ fn the_last_relay_is_linked_to_the_reader_where_one_is() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn with_ten_candidates_the_first_hop_is_one_of_three() {
     for (volunteers, firsts) in [(9, 9), (10, 3), (20, 3)] {
         let mut w = World::new(2 + volunteers, 1, policy());

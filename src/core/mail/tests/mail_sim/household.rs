@@ -33,7 +33,8 @@ fn run(seed: u64) {
         policy.letters.ttl = secs(LIFETIME_S);
     });
     let mut w = World::new(DEVICES, seed, policy);
-    w.replay = "cargo test --test mail_sim household -- --nocapture".into();
+    w.replay =
+        "cargo test-optimised --test mail_sim household -- --include-ignored --nocapture".into();
     (0..DEVICES).for_each(|n| w.admit(n));
     w.start_all();
     w.run_for(secs(2));
@@ -113,6 +114,7 @@ fn check(w: &World, on: &BTreeSet<usize>, letter: &mut Letter) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn letters_and_receipts_take_every_path_that_exists_over_time() {
     seeds(20).into_iter().for_each(run);
 }

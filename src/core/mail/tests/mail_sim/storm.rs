@@ -9,9 +9,9 @@ use crate::world::{Weather, World, draft, ms, policy, secs};
 use kith_mail::mail::event::{Draft, Event, Fallback};
 use kith_mail::mail::rows::Shards;
 
-const NODES: usize = 50;
 /// The parameters of a run.
 struct Plan {
+    nodes: usize,
     letters: usize,
     faults: usize,
     /// The percentage of nodes that volunteer as relays.
@@ -26,8 +26,9 @@ struct Plan {
 }
 
 fn storm(test: &str, seed: u64, plan: &Plan) -> World {
-    let mut w = World::new(NODES, seed, policy());
-    w.replay = format!("cargo test --test mail_sim {test} -- --nocapture");
+    let mut w = World::new(plan.nodes, seed, policy());
+    w.replay =
+        format!("cargo test-optimised --test mail_sim {test} -- --include-ignored --nocapture");
     w.weather = Weather {
         delay: (ms(1), ms(80)),
         disk: (ms(1), ms(15)),
@@ -36,7 +37,7 @@ fn storm(test: &str, seed: u64, plan: &Plan) -> World {
         ..Weather::default()
     };
     w.first_links = plan.links;
-    for n in 0..NODES {
+    for n in 0..w.nodes.len() {
         let fallback =
             [Fallback::Always, Fallback::Always, Fallback::Never][w.rng.below(3) as usize];
         let mut policy = policy();
@@ -76,7 +77,7 @@ fn storm(test: &str, seed: u64, plan: &Plan) -> World {
 }
 
 fn any(w: &mut World) -> usize {
-    w.rng.below(NODES as u64) as usize
+    w.rng.below(w.nodes.len() as u64) as usize
 }
 
 fn send(w: &mut World) {
@@ -123,7 +124,7 @@ fn fault(w: &mut World) {
         }
         // Starts a third of the nodes that are down, all at the same time.
         _ => {
-            for n in (0..NODES).filter(|n| !w.is_up(*n)).step_by(3).collect::<Vec<_>>() {
+            for n in (0..w.nodes.len()).filter(|n| !w.is_up(*n)).step_by(3).collect::<Vec<_>>() {
                 w.start(n);
             }
         }
@@ -134,14 +135,14 @@ fn fault(w: &mut World) {
 fn heal(w: &mut World) {
     w.weather.loss_permille = 0;
     w.weather.full_permille = 0;
-    for n in 0..NODES {
+    for n in 0..w.nodes.len() {
         w.nodes[n].disk.fails = false;
         if !w.is_up(n) {
             w.start(n);
         }
     }
-    if w.first_links == NODES {
-        for a in 0..NODES {
+    if w.first_links == w.nodes.len() {
+        for a in 0..w.nodes.len() {
             for b in 0..a {
                 w.link(a, b);
             }
@@ -155,7 +156,7 @@ fn calm(mut w: World, within: Duration) -> Duration {
     // After a while, no work may be left, and timers must be rare.
     w.run_for(secs(150));
     w.run_until(secs(600), World::quiet);
-    for n in 0..NODES {
+    for n in 0..w.nodes.len() {
         let came: BTreeSet<_> = w.nodes[n].disk.came.values().map(|l| (l.from, &l.body)).collect();
         if came.len() != w.nodes[n].disk.came.len() {
             w.broken(format!("n{n} has a letter twice"));
@@ -176,14 +177,38 @@ fn run(test: &str, plan: &Plan) {
 }
 
 #[test]
-fn in_a_full_mesh_what_was_acknowledged_arrives_once() {
+fn in_a_short_storm_what_was_acknowledged_arrives_once() {
     let plan =
-        Plan { letters: 45, faults: 45, relays: 40, boxes: 15, links: NODES, calm: secs(800) };
+        Plan { nodes: 8, letters: 4, faults: 8, relays: 40, boxes: 15, links: 8, calm: secs(800) };
+    run("in_a_short_storm", &plan);
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn in_a_full_mesh_what_was_acknowledged_arrives_once() {
+    let plan = Plan {
+        nodes: 50,
+        letters: 45,
+        faults: 45,
+        relays: 40,
+        boxes: 15,
+        links: 50,
+        calm: secs(800),
+    };
     run("in_a_full_mesh", &plan);
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn with_links_on_demand_what_was_acknowledged_arrives_once() {
-    let plan = Plan { letters: 45, faults: 45, relays: 40, boxes: 15, links: 3, calm: secs(1600) };
+    let plan = Plan {
+        nodes: 50,
+        letters: 45,
+        faults: 45,
+        relays: 40,
+        boxes: 15,
+        links: 3,
+        calm: secs(1600),
+    };
     run("with_links_on_demand", &plan);
 }

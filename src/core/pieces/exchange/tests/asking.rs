@@ -89,6 +89,7 @@ fn many_that_do_not_give_keep_nobody_from_being_asked() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn who_does_not_give_is_asked_less_and_less_until_it_does() {
     let (mut alone, _) = Alone::fetching(2, 3000);
     let mut asked = Vec::new();

@@ -199,6 +199,7 @@ fn answer(effect: &Effect, luck: u8) -> Option<Event> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
     #[test]
+    #[ignore = "full: slow"]
     fn no_order_of_events_brings_it_out_of_step(
         steps in proptest::collection::vec((event(), 0u64..3_000_000, any::<u8>()), 1..250),
         seed in 0u64..1000,

@@ -225,6 +225,7 @@ fn what_is_said_of_unknown_files_is_not_remembered() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_set_of_pieces_costs_what_counting_it_costs() {
     let (mut alone, _) = Alone::fetching(1, 65_536);
     let set = |byte| have(1, HeldPieces::Some(Blob::new(vec![byte; 8192]).expect("fits")));

@@ -82,6 +82,7 @@ fn three_holders_give_at_once_and_each_its_share() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_holder_that_dies_silently_stalls_nobody_for_two_seconds() {
     for seed in 0..10 {
         let mut world = World::new(4, seed, policy());
@@ -312,6 +313,7 @@ fn flash_crowd(seed: u64, liars: usize, churn: bool) -> World {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn fifty_get_a_file_from_one_and_nearly_nothing_twice() {
     let world = flash_crowd(1, 0, false);
     let known = whole(1, 48);
@@ -322,11 +324,13 @@ fn fifty_get_a_file_from_one_and_nearly_nothing_twice() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn fifty_get_a_file_though_some_come_and_go() {
     flash_crowd(2, 0, true);
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn fifty_get_a_file_though_some_lie() {
     let world = flash_crowd(3, 5, false);
     let liars: Vec<String> = (1..=5).map(|n| id(n).to_string()).collect();

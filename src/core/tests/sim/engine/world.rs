@@ -129,7 +129,7 @@ impl World {
             log: VecDeque::new(),
             trace: std::env::var_os("KITH_SIM_TRACE").is_some(),
             replay: format!(
-                "KITH_SIM_SEED={seed} cargo test --test sim {test} -- --nocapture\n\
+                "KITH_SIM_SEED={seed} cargo test-optimised --test sim {test} -- --include-ignored --nocapture\n\
                  --- (every event: KITH_SIM_TRACE=1 before it)"
             ),
         };

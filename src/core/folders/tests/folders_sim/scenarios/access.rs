@@ -23,6 +23,7 @@ fn restrict_unaware(world: &mut World, i: usize, role: FolderRole) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_excluded_node_gets_and_changes_nothing_until_its_role_returns() {
     for setup in setups() {
         play(setup, |world| {
@@ -109,6 +110,7 @@ fn a_removed_node_is_neither_dialled_nor_named_nor_believed() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_changes_of_a_node_with_the_role_read_are_ignored() {
     for setup in setups() {
         play(setup, |world| {
@@ -175,6 +177,7 @@ fn changes_made_before_a_node_learns_that_it_only_reads_stay_beside_the_members_
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_held_member_waits_without_seeming_up_to_date_and_then_syncs_at_once() {
     for setup in setups() {
         play(setup, |world| {

@@ -126,6 +126,7 @@ fn a_directory_that_two_members_empty_while_they_are_apart_stays() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_that_becomes_a_directory_during_a_mass_change_makes_no_conflict() {
     play(members(2), |world| {
         world.write_bulk(0);
@@ -141,6 +142,7 @@ fn a_file_that_becomes_a_directory_during_a_mass_change_makes_no_conflict() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_recorder_raises_no_alert_and_delays_no_edit() {
     play(members(2), |world| {
         for second in 3..24 {
@@ -158,6 +160,7 @@ fn a_recorder_raises_no_alert_and_delays_no_edit() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_few_edits_are_no_mass_change_in_a_folder_that_has_grown_since_the_first() {
     play(members(2), |world| {
         world.write(0, "a");
@@ -180,6 +183,7 @@ fn write_documents(world: &mut World, between: u64) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_slow_recorder_does_not_keep_ransomware_from_being_reported() {
     play(members(2), |world| {
         write_documents(world, 0);
@@ -194,6 +198,7 @@ fn a_slow_recorder_does_not_keep_ransomware_from_being_reported() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_mass_change_that_is_published_in_two_parts_alerts_the_members_but_two_edits_do_not() {
     for (pause, expected) in [(SECOND, 1), (60 * SECOND, 0)] {
         play(members(2), move |world| {
@@ -216,6 +221,7 @@ fn a_mass_change_that_is_published_in_two_parts_alerts_the_members_but_two_edits
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_checkout_raises_no_alert_if_restarts_separate_its_files_from_git_s_own() {
     play(members(2), |world| {
         world.write(0, ".git/HEAD");
@@ -237,6 +243,7 @@ fn a_checkout_raises_no_alert_if_restarts_separate_its_files_from_git_s_own() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_checkout_raises_no_alert_if_its_machine_goes_off_before_git_has_finished() {
     play(members(2), |world| {
         world.write(0, ".git/HEAD");
@@ -267,6 +274,7 @@ fn make_temporary_files(world: &mut World) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn temporary_files_raise_no_alert() {
     play(members(2), |world| {
         make_temporary_files(world);
@@ -276,6 +284,7 @@ fn temporary_files_raise_no_alert() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn temporary_files_delay_neither_a_mass_change_nor_its_alert() {
     play(members(2), |world| {
         write_documents(world, 0);
@@ -290,6 +299,7 @@ fn temporary_files_delay_neither_a_mass_change_nor_its_alert() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_build_that_keeps_replacing_an_old_file_delays_no_mass_change() {
     play(members(2), |world| {
         write_documents(world, 0);
@@ -307,6 +317,7 @@ fn a_build_that_keeps_replacing_an_old_file_delays_no_mass_change() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_member_s_undo_covers_the_files_that_came_before_slow_ransomware_was_noticed() {
     play(members(2), |world| {
         write_documents(world, 0);
@@ -323,6 +334,7 @@ fn a_member_s_undo_covers_the_files_that_came_before_slow_ransomware_was_noticed
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_member_that_was_off_takes_a_recorder_s_new_files_without_an_alert() {
     play(members(2), |world| {
         (0..20).for_each(|number| drop(world.write(0, &format!("camera/{number}.ts"))));
@@ -340,6 +352,7 @@ fn a_member_that_was_off_takes_a_recorder_s_new_files_without_an_alert() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_earlier_edit_does_not_win_against_one_that_is_still_settling() {
     play(members(2), |world| {
         write_documents(world, 0);
@@ -357,6 +370,7 @@ fn an_earlier_edit_does_not_win_against_one_that_is_still_settling() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_recorder_does_not_hold_up_the_deletions_that_a_restart_has_interrupted() {
     play(members(2), |world| {
         (0..40).for_each(|number| drop(world.write(0, &format!("camera/{number}.ts"))));
@@ -374,6 +388,7 @@ fn a_recorder_does_not_hold_up_the_deletions_that_a_restart_has_interrupted() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_recorder_whose_deletions_restarts_have_piled_up_raises_no_alert() {
     play(members(2), |world| {
         for number in 10..60 {
@@ -389,6 +404,7 @@ fn a_recorder_whose_deletions_restarts_have_piled_up_raises_no_alert() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_recorder_s_deletions_do_not_wait_for_a_long_mass_change() {
     play(members(2), |world| {
         write_documents(world, 0);
@@ -406,6 +422,7 @@ fn a_recorder_s_deletions_do_not_wait_for_a_long_mass_change() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_dismissal_on_any_member_ends_the_alert_on_all_but_not_the_next_one() {
     play(Setup { skewed: true, ..members(3) }, |world| {
         for dismisser in [0, 1] {
@@ -424,6 +441,7 @@ fn a_dismissal_on_any_member_ends_the_alert_on_all_but_not_the_next_one() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_undo_ends_the_alert_on_all_members_and_raises_none_itself() {
     play(members(3), |world| {
         world.write_bulk(0);

@@ -81,6 +81,7 @@ impl Receiver {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn entries_beyond_the_limit_of_wants_are_requested_again_and_a_fresh_change_is_taken() {
     let paths = Vec::from_iter((0..WANTS_MAX + 5_000).map(|number| format!("d/{number}")));
     let mut receiver = Receiver::new();

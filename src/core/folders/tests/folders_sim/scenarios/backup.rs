@@ -239,6 +239,7 @@ impl Backup {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn whatever_was_recoverable_stays_recoverable_until_keep_ends_it() {
     for_seeds(30, |seed| {
         let mut backup = Backup::new(seed);

@@ -9,6 +9,7 @@ use crate::ledger::copies_of;
 use crate::world::Setup;
 
 #[test]
+#[ignore = "full: slow"]
 fn a_rolled_back_machine_catches_up_without_a_trace() {
     for accident in [Accident::RollBackIndex, Accident::RollBackFiles, Accident::RollBackBlocks] {
         play(Setup { skewed: true, ..members(3) }, move |world| {
@@ -77,6 +78,7 @@ fn a_directory_that_replaces_a_file_is_no_conflict() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn conflict_copies_are_bounded_and_the_overflow_is_in_the_history() {
     play(members(2), |world| {
         for _ in 0..CONFLICT_COPIES_MAX + 3 {

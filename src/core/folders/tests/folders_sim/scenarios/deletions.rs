@@ -37,11 +37,13 @@ fn backup_is_held_and_reverted(accident: Accident) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_backup_that_is_restored_in_place_is_held_until_it_is_reverted() {
     backup_is_held_and_reverted(Accident::RestoreInPlace);
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_backup_that_replaces_the_root_is_held_until_it_is_reverted() {
     backup_is_held_and_reverted(Accident::RestoreAsCopy);
 }
@@ -165,6 +167,7 @@ fn a_mass_deletion_propagates_and_raises_an_alert_everywhere() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn with_confirm_deletes_a_mass_deletion_waits_even_across_a_restart() {
     play(Setup { confirm_deletes: true, ..members(2) }, |world| {
         let without = world.files(0);

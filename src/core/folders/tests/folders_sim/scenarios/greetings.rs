@@ -44,6 +44,7 @@ fn rejoin_read_only(world: &mut World, i: usize) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_writer_that_rejoins_read_only_is_no_writer_even_if_a_member_names_it() {
     for reads_only in [false, true] {
         play(Setup { reads_only, ..members(4) }, |world| {

@@ -7,6 +7,7 @@ use crate::for_each_seed;
 use crate::world::{SECOND, Setup};
 
 #[test]
+#[ignore = "full: slow"]
 fn an_idle_folder_sends_only_a_digest_every_six_hours_and_a_change_at_once() {
     for_each_seed(|seed| {
         // Hours of virtual time are slow, so only every fiftieth seed is used.

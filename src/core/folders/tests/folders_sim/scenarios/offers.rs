@@ -224,6 +224,7 @@ fn taking_access_back_needs_the_member_list() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn in_no_order_of_commands_does_a_device_become_a_replica_and_get_the_key() {
     const GRANTS: [Grant; 4] = [Grant::Nothing, Grant::Encrypted, Grant::Read, Grant::Write];
     for order in 0..256 {

@@ -103,6 +103,7 @@ fn changes_on_both_sides_arrive_within_a_second_of_a_restart() {
 
 /// Syncthing issue 4778: the wait after a failed dial applied to all devices on the same relay.
 #[test]
+#[ignore = "full: slow"]
 fn members_that_the_relay_refuses_do_not_delay_the_others() {
     play(relayed(5), |world| {
         world.relay.refused.extend([(0, 1), (0, 2), (0, 3)]);
@@ -150,6 +151,7 @@ fn members_that_have_never_linked_sync_without_the_one_that_invited_them() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn ten_members_leave_room_at_the_relay() {
     play_with_ten(|world| {
         world.relay.peak = 0;
@@ -165,6 +167,7 @@ fn ten_members_leave_room_at_the_relay() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn long_transfers_between_ten_members_leave_room_at_the_relay() {
     play_with_ten(|world| {
         for i in world.all() {
@@ -187,6 +190,7 @@ fn long_transfers_between_ten_members_leave_room_at_the_relay() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_failing_disk_stays_in_the_status_without_holding_a_link() {
     play(relayed(2), |world| {
         world.machines[1].failing.extend([Operation::Prepare, Operation::Store, Operation::Apply]);
@@ -254,6 +258,7 @@ fn members_without_a_link_learn_that_one_pauses_or_leaves() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn versions_are_gathered_from_members_without_a_link() {
     play(relayed(6), |world| {
         let answer = world.ask(0, Command::Versions("a".into()));

@@ -34,6 +34,7 @@ fn watch(world: &mut World, law: impl Fn(&World, usize) -> bool) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn objects_arrive_before_their_branch_and_leave_after_their_pack_has_arrived() {
     let scenario = |world: &mut World| {
         write_all(world, ".git/objects/ab", 70);
@@ -53,6 +54,7 @@ fn objects_arrive_before_their_branch_and_leave_after_their_pack_has_arrived() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_repository_that_is_checked_out_and_renamed_raises_no_alert_but_a_deleted_one_does() {
     play(members(2), |world| {
         for path in ["old/.git/HEAD", "old/.git/description"] {
@@ -75,6 +77,7 @@ fn a_repository_that_is_checked_out_and_renamed_raises_no_alert_but_a_deleted_on
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_checkout_raises_no_alert_if_one_scan_finds_it_and_its_repository() {
     play(members(2), |world| {
         write_all(world, "work", 40);
@@ -91,6 +94,7 @@ fn a_checkout_raises_no_alert_if_one_scan_finds_it_and_its_repository() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_old_copy_of_a_repository_does_not_hide_its_deletion() {
     play(members(2), |world| {
         for path in ["work/.git/HEAD", "work/.git/description"] {
@@ -109,6 +113,7 @@ fn an_old_copy_of_a_repository_does_not_hide_its_deletion() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn photos_that_are_renumbered_slowly_raise_no_alert() {
     play(members(2), |world| {
         write_all(world, "photos", 40);
@@ -123,6 +128,7 @@ fn photos_that_are_renumbered_slowly_raise_no_alert() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_confirmed_deletion_alarms_nobody_not_even_a_member_that_was_off() {
     play(Setup { confirm_deletes: true, ..members(3) }, |world| {
         write_all(world, "photos", 40);

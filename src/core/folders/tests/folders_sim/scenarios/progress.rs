@@ -12,6 +12,7 @@ fn member(world: &World, at: usize, other: usize) -> MemberStatus {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn requests_move_from_a_hung_member_to_another() {
     play(members(3), |world| {
         world.begin(2, Accident::Crash);
@@ -25,6 +26,7 @@ fn requests_move_from_a_hung_member_to_another() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_failing_disk_shows_at_both_members_until_it_works_again() {
     play(members(2), |world| {
         world.machines[1].failing.extend([Operation::Prepare, Operation::Store, Operation::Apply]);
@@ -40,6 +42,7 @@ fn a_failing_disk_shows_at_both_members_until_it_works_again() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn all_failing_changes_are_counted_although_only_the_first_are_listed() {
     for relay in [None, Some(16)] {
         let mut world = synced(1, Setup { relay, submounts: true, ..members(2) });
@@ -107,6 +110,7 @@ fn a_renamed_file_keeps_its_old_version_until_its_last_edit_has_arrived() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_full_disk_stays_one_problem_between_retries_and_links() {
     use kith_folders::folders::problem::FolderProblem;
     for relay in [None, Some(16)] {

@@ -74,6 +74,7 @@ fn undo(world: &mut World, i: usize, dry_run: bool) -> Result<RestoreReport, Ref
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn any_member_undoes_exactly_the_late_changes_whatever_the_removed_clock_says() {
     for (skew_ms, undoer) in [(0, ADMIN), (-YEAR_MS, ADMIN), (YEAR_MS, NAS)] {
         play(members(3), move |world| {
@@ -188,6 +189,7 @@ fn changes_that_come_through_an_older_version_are_reported() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_undo_ends_the_alerts_on_all_members_and_raises_none() {
     play(members(3), |world| {
         let paths = Vec::from_iter((0..30).map(|n| format!("note{n}")));
@@ -206,6 +208,7 @@ fn an_undo_ends_the_alerts_on_all_members_and_raises_none() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_undo_before_a_burst_is_over_leaves_no_alert() {
     play(members(3), |world| {
         let paths = Vec::from_iter((0..30).map(|n| format!("note{n}")));

@@ -69,6 +69,7 @@ fn check_repair(damage: impl Fn(&mut World) + Send + Copy + 'static) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn an_altered_byte_is_repaired() {
     for file in [DATA, LOG] {
         check_repair(move |world| {
@@ -84,6 +85,7 @@ fn an_altered_byte_is_repaired() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_truncated_pack_is_repaired() {
     for file in [DATA, LOG] {
         check_repair(move |world| world.tamper(file, |pack| pack.truncate(pack.len() / 2)));
@@ -91,6 +93,7 @@ fn a_truncated_pack_is_repaired() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn swapped_items_are_repaired() {
     for file in [DATA, LOG] {
         check_repair(move |world| {
@@ -105,6 +108,7 @@ fn swapped_items_are_repaired() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_forged_item_is_repaired() {
     for file in [DATA, LOG] {
         check_repair(move |world| {
@@ -118,6 +122,7 @@ fn a_forged_item_is_repaired() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn wiped_storage_is_filled_again() {
     check_repair(|world| {
         world.replicas[0].is_tampered = true;
@@ -126,6 +131,7 @@ fn wiped_storage_is_filled_again() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn storage_that_is_rolled_back_undoes_no_edit_and_no_deletion() {
     check_repair(|world| {
         let backup = world.replicas[0].disk.lock().clone();
@@ -168,6 +174,7 @@ fn the_monthly_scrub_repairs_what_nobody_reads() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_member_that_cannot_know_the_lost_records_writes_nothing_until_they_are_back_or_given_up() {
     for gives_up in [false, true] {
         play(apart(2), move |world| {

@@ -133,6 +133,7 @@ fn an_interrupted_upload_changes_nothing_and_sends_no_object_twice() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn both_sides_of_a_conflict_survive_although_one_author_never_returns() {
     // The second path of each pair is written later.
     for paths in [["a", "a"], ["x", "x/y"], ["x/y", "x"]] {
@@ -185,6 +186,7 @@ fn remove_after_changes(world: &mut World) -> Files {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_changes_of_a_removed_writer_wait_until_a_user_accepts_or_discards_them() {
     for accept in [true, false] {
         play(apart(3), move |world| {
@@ -214,6 +216,7 @@ fn a_change_of_a_removed_writer_can_be_restored() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_removed_device_cannot_open_later_changes_even_if_the_replica_serves_it() {
     play(apart(3), |world| {
         let old_list = world.machines[0].access.clone();
@@ -277,6 +280,7 @@ fn a_full_replica_takes_what_fits_and_the_rest_once_its_quota_is_raised() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn versions_that_only_the_replica_has_are_listed_and_restored_across_a_new_key() {
     play(apart(2), |world| {
         world.crash(1, 0);
@@ -350,6 +354,7 @@ fn a_member_that_returns_after_the_history_has_expired_gets_edits_and_deletions(
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_checkpoint_of_several_records_keeps_every_path() {
     let mut world = synced(1, Setup { keep_s: Some(60), ..apart(1) });
     let tree = &mut world.machines[0].store.tree;
@@ -397,6 +402,7 @@ fn a_start_and_a_listing_download_no_record_twice() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_busy_file_is_uploaded_at_growing_intervals_and_at_once_for_a_wait() {
     for waits in [false, true] {
         let mut world = synced(1, apart(1));
@@ -429,6 +435,7 @@ fn closing_a_busy_file_ends_its_wait_for_a_replica_too() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_device_that_was_off_restores_the_folder_as_it_was_meanwhile() {
     for setup in [apart(3), members(3)] {
         play(setup, |world| {
@@ -475,6 +482,7 @@ fn a_restore_beyond_the_own_history_uses_the_replica_or_says_that_it_cannot() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_file_that_a_removed_writer_has_replaced_is_behind_and_returns_without_an_upload() {
     play(Setup { keep_s: Some(600), ..apart(3) }, |world| {
         remove_after_changes(world);

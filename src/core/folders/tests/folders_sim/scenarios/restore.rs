@@ -24,6 +24,7 @@ fn restore(
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn after_overwriting_and_deleting_everything_one_command_brings_it_back() {
     play(Setup { skewed: true, ..members(3) }, |world| {
         world.write_bulk(0);
@@ -88,6 +89,7 @@ fn a_restore_removes_nothing_and_can_be_undone() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_directory_gets_back_its_deleted_files_but_not_the_moved_ones() {
     play(members(2), |world| {
         world.write_bulk(0);

@@ -130,6 +130,7 @@ fn an_unpublished_edit_is_only_here_and_a_missing_file_is_not() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn nothing_grows_old_in_a_busy_folder_while_a_member_keeps_up() {
     play(members(2), |world| {
         for _ in 0..1_000 {
@@ -141,6 +142,7 @@ fn nothing_grows_old_in_a_busy_folder_while_a_member_keeps_up() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn the_backup_of_a_busy_folder_advances() {
     let mut world = synced(1, apart(1));
     for path in ["one", "two"].repeat(120) {

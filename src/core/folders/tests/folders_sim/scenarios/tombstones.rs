@@ -13,7 +13,7 @@ fn tombstones(world: &World) -> Vec<usize> {
 }
 
 #[test]
-#[ignore = "system: takes long"]
+#[ignore = "full: slow"]
 fn the_older_tombstones_go_once_every_member_has_confirmed_them_and_do_not_come_back() {
     let mut world = World::new(1, members(3));
     let version = Version::default().changed_by(Author::new(&id_of(0), 0), 2);

@@ -14,6 +14,7 @@ fn work(bench: &mut Bench) -> Result<(), ReplicaError> {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_crash_at_any_change_of_the_storage_loses_nothing_that_was_acknowledged() {
     // None: the disk fails for a while, and the host keeps running.
     for halves_kept in [Some(0), Some(1), Some(2), None] {

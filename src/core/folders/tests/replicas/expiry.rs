@@ -195,6 +195,7 @@ fn a_purge_frees_a_period_and_keeps_the_history_before_it() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_small_disk_has_room_for_its_rewrites_and_one_that_does_not_fit_takes_none() {
     for has_shrunk in [false, true] {
         let mut bench = Bench::new();

@@ -7,6 +7,7 @@ use crate::folders::replica::code::RecoveryCode;
 use crate::folders::replica::recovery::RecoveryError;
 
 #[test]
+#[ignore = "full: slow"]
 fn every_earlier_state_is_recovered_across_new_keys_and_checkpoints() {
     let mut bench = Bench::new();
     let mut states = Vec::new();
@@ -56,6 +57,7 @@ fn a_path_that_leaves_the_folder_is_not_recovered() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_resumed_upload_and_an_edit_store_only_the_missing_pieces() {
     let mut bench = Bench::new();
     let mut bytes = noise(1, 4 * PIECE);

@@ -2,8 +2,8 @@
 
 use super::bench::{Bench, Files, KEEP_S, PIECE, noise};
 use super::memory::Directory;
+use crate::folders::replica::SECTOR;
 use crate::folders::replica::host::HostState;
-use crate::folders::replica::parity::SECTOR;
 use crate::folders::replica::protocol::{ReplicaRequest, ReplicaResponse};
 
 const DAY_S: u32 = 86_400;
@@ -123,12 +123,13 @@ impl Sweep {
 }
 
 #[test]
-#[ignore = "system: takes long"]
+#[ignore = "full: slow"]
 fn no_bad_sector_and_no_flipped_bit_costs_anything_and_the_replica_repairs_each_alone() {
     Sweep::new().check_each_sector();
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn neither_costs_anything_while_history_expires() {
     let mut sweep = Sweep::expiring();
     sweep.check_each_sector();
@@ -136,6 +137,7 @@ fn neither_costs_anything_while_history_expires() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_directory_of_the_last_release_gains_the_same_parity_without_a_change_of_its_packs() {
     let mut sweep = Sweep::of_release();
     sweep.damage(true, |_| {});
@@ -148,13 +150,13 @@ fn a_directory_of_the_last_release_gains_the_same_parity_without_a_change_of_its
 }
 
 #[test]
-#[ignore = "system: takes long"]
+#[ignore = "full: slow"]
 fn a_removed_or_truncated_file_is_no_success_and_can_be_put_back() {
     check_each_length(Sweep::new());
 }
 
 #[test]
-#[ignore = "system: takes long"]
+#[ignore = "full: slow"]
 fn it_can_also_be_put_back_while_history_expires() {
     check_each_length(Sweep::expiring());
 }
@@ -181,6 +183,7 @@ fn check_each_length(mut sweep: Sweep) {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn nothing_is_deleted_while_the_whole_log_is_missing() {
     for mut sweep in [Sweep::new(), Sweep::of_release()] {
         sweep.damage(true, |disk| disk.files.retain(|name, _| !name.starts_with("log")));
@@ -194,6 +197,7 @@ fn nothing_is_deleted_while_the_whole_log_is_missing() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn damage_from_before_the_upgrade_is_read_around_and_reported() {
     let mut sweep = Sweep::of_release();
     for (name, start, _) in sweep.sectors() {
@@ -211,6 +215,7 @@ fn damage_from_before_the_upgrade_is_read_around_and_reported() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_sector_that_is_unreadable_during_the_upgrade_expires_no_history() {
     let mut sweep = Sweep::of_release();
     for (name, start, _) in sweep.sectors() {
@@ -226,6 +231,7 @@ fn a_sector_that_is_unreadable_during_the_upgrade_expires_no_history() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_shorter_policy_waits_although_an_unfinished_upload_has_kept_the_contents_from_being_written() {
     let mut sweep = Sweep::of_release();
     sweep.damage(true, |_| {});
@@ -255,6 +261,7 @@ fn parity_that_has_not_fitted_is_added_once_there_is_room() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn contents_from_before_a_downgrade_do_not_hide_a_damaged_end() {
     let mut older = Bench::new().disk.lock().files.clone();
     older.retain(|name, _| !name.ends_with(".pack"));
@@ -286,6 +293,7 @@ fn larger_damage_costs_only_the_files_in_it_and_stops_expiry() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_read_only_disk_is_read_and_refuses_changes() {
     let mut sweep = Sweep::new();
     sweep.damage(true, |disk| disk.changes_left = Some(0));
@@ -295,6 +303,7 @@ fn a_read_only_disk_is_read_and_refuses_changes() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn parity_takes_little_room_even_for_small_changes() {
     let mut bench = Bench::new();
     (0..300).for_each(|seed| bench.save("a", &noise(seed, 3_000)).unwrap());
