@@ -11,7 +11,8 @@ Installs or upgrades kith, after checking that the new binary runs here and acce
 
   LOCATION         a kith binary that you copied from another device,
                    or the directory or URL that has SHA256SUMS and the archives of a release
-  --dir DIR        where to install it (default: ~/.local/bin, or /usr/local/bin for root)
+  --dir DIR        where to install it (default: ~/.local/bin, or /usr/local/bin for root;
+                   ~/.cargo/bin if kith is installed only there)
   --target TARGET  which archive: linux-x86_64, linux-aarch64 or linux-armv7 (default: detected)
 END
 }
@@ -115,12 +116,13 @@ take_from_release() {
 }
 
 take_copy() {
+    [ -s "$location" ] || die "$location is empty; copy it again"
     cat -- "$location" >"$work/kith" || die "cannot copy $location to $dir"
     # The shell would run any other file as a script.
     [ "$(dd if="$work/kith" bs=1 skip=1 count=3 2>/dev/null | tr -d '\000')" = ELF ] ||
         die "$location is not a Linux program; pass a kith binary, or the directory of a release"
-    try_binary "$location" "a copy must be complete, and come from a device with the same processor type ($(uname -m)) \
-and no newer glibc; otherwise, build a release there with scripts/release.sh"
+    try_binary "$location" "if the copy was interrupted, copy it again. It also needs the same processor type \
+($(uname -m)) and no newer glibc than this device has; for other devices, scripts/release.sh builds a release"
     case $version in 'kith '*) ;; *) die "$location is not kith, but another program" ;; esac
 }
 
@@ -172,11 +174,17 @@ main() {
     elif [ -z "$dir" ]; then
         [ -n "${HOME:-}" ] || die 'HOME is not set; choose a directory with --dir'
         dir=$HOME/.local/bin
+        # The service and the crontab name the old program, and would start it again.
+        [ -e "$dir/kith" ] || [ ! -e "$HOME/.cargo/bin/kith" ] || dir=$HOME/.cargo/bin
     fi
     case $dir in /*) ;; *) dir=$PWD/$dir ;; esac
     dir=${dir%/}
     [ ! -d "$dir/kith" ] || die "$dir/kith is a directory; choose another place with --dir"
-    case $location in http://*) warn 'http is not secure: anyone on the network path can replace the files' ;; esac
+    case $location in
+    http://*) warn 'http is not secure: anyone on the network path can replace the files' ;;
+    https://*) ;;
+    *) [ -e "${location:-/}" ] || die "$location does not exist" ;;
+    esac
 
     # Beside the destination, so that the final rename is atomic. On a NAS, /tmp is often small or noexec.
     work=''
@@ -196,11 +204,11 @@ main() {
     say "installed $version as $dir/kith"
     case :$PATH: in
     *:"$dir":* | *:"$dir"/:*) ;;
-    *) say "$dir is not on your PATH; add this to your shell's profile: export PATH=\"$dir:\$PATH\"" ;;
+    *) say "$dir is not on your PATH; run this, and add it to your shell's profile: export PATH=\"$dir:\$PATH\"" ;;
     esac
     found=$(command -v kith) || found=$dir/kith
     [ "${found%/kith}" = "$dir" ] || [ "${found%/kith}" = "$dir/" ] ||
-        warn "$found comes first on your PATH; remove it, or run $dir/kith"
+        warn "$found comes first on your PATH; to replace it, install again with --dir ${found%/kith}"
     say "next: $next"
 }
 

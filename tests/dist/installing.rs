@@ -211,10 +211,11 @@ fn a_release_that_rejects_working_settings_is_not_installed() {
 fn a_copy_that_is_no_working_kith_leaves_the_old_binary() {
     let machine = Machine::new();
     for (make, reason) in [
-        (": >copy", "is not a Linux program"),
+        (":", "copy does not exist"),
+        (": >copy", "is empty"),
         ("cat release/*armv7.tar.gz >copy", "is not a Linux program"),
         ("cat /bin/bash >copy", "is not kith"),
-        ("head -c 9000 /bin/bash >copy", "must be complete"),
+        ("head -c 9000 /bin/bash >copy", "copy it again"),
         ("sed 's/GLIBC_2/GLIBC_9/g; s/ld-musl/ld-none/' /bin/bash >copy", "no newer glibc"),
         // The header names the processor at byte 18.
         ("{ head -c 18 /bin/bash; printf zz; tail -c +21 /bin/bash; } >copy", "type (x86_64)"),
@@ -225,9 +226,18 @@ fn a_copy_that_is_no_working_kith_leaves_the_old_binary() {
 }
 
 #[test]
+fn an_upgrade_replaces_the_program_that_cargo_has_installed() {
+    let machine = Machine::new();
+    machine.sh("mkdir -p 'my home/.cargo/bin' && echo old >'my home/.cargo/bin/kith'");
+    assert_eq!(machine.install(&["release"]).code, Some(0));
+    assert_eq!(machine.sh("'my home/.cargo/bin/kith'"), "kith 1.2.3 linux-x86_64\n");
+    assert!(!machine.at(INSTALLED).exists());
+}
+
+#[test]
 fn an_older_installation_is_named_although_the_new_one_is_not_on_the_path() {
     let machine = Machine::new();
-    machine.tool("kith", "echo from cargo install");
+    machine.tool("kith", "echo from a package");
     let done = machine.install(&["release"]);
     assert!(done.stderr.contains("tools/kith comes first on your PATH"), "{done:?}");
 }
