@@ -198,7 +198,7 @@ main() {
     # After a power failure, the name must not point to an empty file.
     sync "$work/kith" 2>/dev/null || sync
 
-    next='kith up'
+    next='kith up, or kith up INVITATION to join your other devices'
     [ ! -e "$dir/kith" ] || next='kith up, which restarts a running daemon with the new binary'
     mv -f "$work/kith" "$dir/kith" || die "cannot replace $dir/kith"
     say "installed $version as $dir/kith"
