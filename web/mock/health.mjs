@@ -38,7 +38,7 @@ export class Health {
       const online = state === "alive";
       const problems = list.filter((problem) => problem.device.id === id && counts(problem)).length;
       const health = problems ? "degraded" : online ? "ok" : "unknown";
-      return { id, label, health, online, last_seen_ms: online ? null : since_ms, has_report: true, version: "0.6.0", free_bytes: 120 * 2 ** 30, problems };
+      return { id, label, health, online, last_seen_ms: online ? null : since_ms, has_report: true, version: "0.5.0", free_bytes: 120 * 2 ** 30, problems };
     });
     return { devices, problems: list };
   }
