@@ -115,14 +115,29 @@ take_from_release() {
     try_binary "the binary for $target" "$needs"
 }
 
+header_field() { od -An -tu"$2" -j"$1" -N"$2" "$work/kith" 2>/dev/null | tr -d ' '; } # OFFSET BYTES
+
+# An ELF file ends with its table of sections. A program that lacks its end may still start, and crash later.
+is_complete() {
+    size=$(wc -c <"$work/kith")
+    [ "$size" -ge 64 ] || return
+    case $(header_field 4 1) in
+    1) end=$(($(header_field 32 4) + $(header_field 46 2) * $(header_field 48 2))) ;;
+    2) end=$(($(header_field 40 4) + $(header_field 58 2) * $(header_field 60 2))) ;;
+    *) die "cannot read the header of $location with od" ;;
+    esac
+    [ "$size" -ge "$end" ]
+}
+
 take_copy() {
     [ -s "$location" ] || die "$location is empty; copy it again"
     cat -- "$location" >"$work/kith" || die "cannot copy $location to $dir"
     # The shell would run any other file as a script.
     [ "$(dd if="$work/kith" bs=1 skip=1 count=3 2>/dev/null | tr -d '\000')" = ELF ] ||
         die "$location is not a Linux program; pass a kith binary, or the directory of a release"
-    try_binary "$location" "if the copy was interrupted, copy it again. It also needs the same processor type \
-($(uname -m)) and no newer glibc than this device has; for other devices, scripts/release.sh builds a release"
+    is_complete || die "$location is incomplete; copy it again"
+    try_binary "$location" "it needs the same processor type ($(uname -m)) and no newer glibc than this device has; \
+for other devices, scripts/release.sh builds a release"
     case $version in 'kith '*) ;; *) die "$location is not kith, but another program" ;; esac
 }
 
@@ -142,6 +157,13 @@ try_settings() {
     problems=$("$work/kith" check 2>&1 </dev/null) && return
     warn "$problems"
     die "$version rejects your settings, so $dir/kith was not replaced"
+}
+
+warn_of_downgrade() {
+    installed=$("$dir/kith" --version 2>/dev/null </dev/null) || return 0
+    before=$(say "$installed" | cut -d' ' -f2) after=$(say "$version" | cut -d' ' -f2)
+    [ "$(printf '%s\n' "$before" "$after" | sort -t. -k1,1n -k2,2n -k3,3n | tail -n 1)" = "$after" ] ||
+        warn "this is a downgrade from $before to $after; if kith then cannot read its data, install $before again"
 }
 
 main() {
@@ -195,6 +217,7 @@ main() {
 
     if [ -f "$location" ]; then take_copy; else take_from_release; fi
     try_settings
+    warn_of_downgrade
     # After a power failure, the name must not point to an empty file.
     sync "$work/kith" 2>/dev/null || sync
 

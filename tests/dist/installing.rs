@@ -215,13 +215,49 @@ fn a_copy_that_is_no_working_kith_leaves_the_old_binary() {
         (": >copy", "is empty"),
         ("cat release/*armv7.tar.gz >copy", "is not a Linux program"),
         ("cat /bin/bash >copy", "is not kith"),
-        ("head -c 9000 /bin/bash >copy", "copy it again"),
+        ("head -c 20 /bin/bash >copy", "is incomplete"),
+        ("head -c 9000 /bin/bash >copy", "is incomplete"),
+        ("head -c -1 /bin/bash >copy", "is incomplete"),
         ("sed 's/GLIBC_2/GLIBC_9/g; s/ld-musl/ld-none/' /bin/bash >copy", "no newer glibc"),
         // The header names the processor at byte 18.
         ("{ head -c 18 /bin/bash; printf zz; tail -c +21 /bin/bash; } >copy", "type (x86_64)"),
     ] {
         machine.sh(make);
         machine.refuses(&["copy"], reason);
+    }
+}
+
+#[test]
+fn the_length_of_a_32_bit_copy_is_checked() {
+    let machine = Machine::new();
+    // Two sections of 40 bytes, at byte 52.
+    let mut program = [0; 132];
+    program[..5].copy_from_slice(b"\x7fELF\x01");
+    (program[32], program[46], program[48]) = (52, 40, 2);
+    for (length, reason) in [(131, "is incomplete"), (132, "does not run on this machine")] {
+        fs::write(machine.at("copy"), &program[..length]).unwrap();
+        machine.refuses(&["copy"], reason);
+    }
+}
+
+#[test]
+fn a_full_disk_leaves_the_old_binary() {
+    let machine = Machine::new();
+    machine.tool("cat", "head -c 9000 \"$2\"; echo No space left on device >&2; exit 1");
+    machine.refuses(&["/bin/bash"], "cannot copy /bin/bash");
+}
+
+#[test]
+fn a_downgrade_is_pointed_out() {
+    let machine = Machine::new();
+    machine.installs(&["release"]);
+    for (before, is_newer) in
+        [("1.10.0", true), ("1.2.4", true), ("1.2.3", false), ("0.9.9", false)]
+    {
+        machine.sh(&format!("sed -i s/1.2.3/{before}/ '{INSTALLED}'"));
+        let done = machine.install(&["release"]);
+        let warned = done.stderr.contains(&format!("downgrade from {before} to 1.2.3"));
+        assert_eq!((done.code, warned), (Some(0), is_newer), "{done:?}");
     }
 }
 
@@ -314,4 +350,7 @@ fn busybox_is_enough() {
     }
     machine.sh("for archive in release/*.gz; do echo >>$archive; done");
     machine.refuses(&[dir[0], dir[1], &url], "is wrong");
+    machine.sh("head -c -1 /bin/bash >copy");
+    machine.refuses(&[dir[0], dir[1], "copy"], "is incomplete");
+    machine.refuses(&[dir[0], dir[1], "/bin/bash"], "is not kith");
 }
