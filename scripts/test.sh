@@ -127,12 +127,14 @@ browser() (
 )
 
 # These steps only compute, so a busy processor cannot change their result.
+building_steps() { step 'optimised build' build_optimised; }
 computing_steps() {
-    step 'slow core tests' each_program slow_core_tests_of
     step 'cargo clippy' cargo_without_c "$HOST" clippy --all-targets -- -D warnings
     step 'tiers' tiers
     step 'macOS' lint_macos
     step 'Windows build' build_windows
+    # Last, because these use all cores, unlike the end of a build.
+    step 'slow core tests' each_program slow_core_tests_of
 }
 simulating_steps() { step 'long simulations' each_program simulations_of; }
 
@@ -153,25 +155,26 @@ for name in "${selected[@]}"; do
 done
 PATH=$PATH:/usr/sbin:/sbin # which only root has by default
 
-step 'what tests need' install_needs "$for_windows"
 for component in fmt clippy; do
     cargo "$component" --version >/dev/null 2>&1 || step "rustup $component" \
         rustup component add "${component/fmt/rustfmt}"
 done
-# If everything can be tested, a skipped test is a failure.
-if is_selected 'system tests' && all_can_be_tested; then export KITH_TESTS_COMPLETE=1; fi
 step 'tests' quick_tests
-step 'optimised build' build_optimised
-if is_selected tests || is_selected 'slow tests'; then note_other_tiers; fi
-if is_selected 'slow tests'; then beside 'slow tests' computing_steps; else beside 'system tests' computing_steps; fi
-step 'slow tests' each_program slow_tests_of
-step 'system tests' system_tests
+beside 'what tests need' building_steps
+step 'what tests need' install_needs "$for_windows"
 step 'scripts' scripts/lint.sh shell
 step 'python' scripts/lint.sh python
 step 'javascript' scripts/lint.sh javascript
 step 'cargo deny' dependencies
 step 'cargo fmt' cargo fmt --check
 step 'page' page
+await_background
+# If everything can be tested, a skipped test is a failure.
+if is_selected 'system tests' && all_can_be_tested; then export KITH_TESTS_COMPLETE=1; fi
+if is_selected tests || is_selected 'slow tests'; then note_other_tiers; fi
+if is_selected 'slow tests'; then beside 'slow tests' computing_steps; else beside 'system tests' computing_steps; fi
+step 'slow tests' each_program slow_tests_of
+step 'system tests' system_tests
 export KITH_NODE=$TARGET_DIR/debug/kith # as the tests have built it
 step 'replica format' replica_format
 step 'browser' browser

@@ -15,16 +15,12 @@ all_can_be_tested() {
     ((EUID == 0)) && unshare --net --mount mount -t tmpfs tmpfs /tmp 2>/dev/null
 }
 
-# Builds test programs, and notes where they are.
+# Builds test programs, and notes where they are: in a file, because a build may run in the background.
 build_programs() { # CARGO_ARGUMENT...
-    local package name path
     local artifact='"manifest_path":"([^"]*)/Cargo.toml".*"name":"([^"]*)".*"test":true\},"features".*"executable":"([^"]*)"'
     cargo "$@" --locked --no-run --message-format json-render-diagnostics >"$step_files/built" || return
-    sed -nE "s|.*$artifact.*|\1\t\2\t\3|p" "$step_files/built" >"$step_files/programs"
-    [[ -s $step_files/programs ]] || { warn "cargo $* has named no test program" && return 1; }
-    while IFS=$'\t' read -r package name path; do
-        executable[$name]=$path package_of[$name]=$package
-    done <"$step_files/programs"
+    sed -nE "s|.*$artifact.*|\1\t\2\t\3|p" "$step_files/built" | grep . >>"$step_files/programs" ||
+        { warn "cargo $* has named no test program" && return 1; }
 }
 
 # The optimised build is last, so that it leaves its daemon as debug/kith.
@@ -36,7 +32,10 @@ run_program() ( # PROGRAM ARGUMENT...
 
 # Calls a function with the name of each program, also after a failure.
 each_program() { # FUNCTION
-    local program failed=()
+    local package program path failed=()
+    while IFS=$'\t' read -r package program path; do
+        executable[$program]=$path package_of[$program]=$package
+    done <"$step_files/programs" || return
     for program in $(printf '%s\n' "${!executable[@]}" | sort); do "$1" "$program" || failed+=("$program"); done
     ((${#failed[@]} == 0)) || { warn "these test programs have failed: ${failed[*]}" && return 1; }
 }
