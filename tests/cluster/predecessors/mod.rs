@@ -18,8 +18,8 @@ use std::{env, thread};
 use crate::common::namespace::Machine;
 use crate::common::{Done, skipped};
 
-/// Moves this test into a network of its own, where the well-known ports are free. After `None`, the
-/// test must return: it was skipped, or has passed in another process.
+/// Moves this test into a network of its own, where the well-known ports are free. After `None`,
+/// the test must return: it was skipped, or has passed in another process.
 fn own_network() -> Option<Machine> {
     let is_root = rustix::process::geteuid().is_root();
     let unshare = || {

@@ -47,7 +47,8 @@ impl Method {
         let level = Level::new();
         match has_instructions() {
             true if cfg!(any(target_arch = "x86", target_arch = "x86_64")) => Method::InTurns,
-            // Unoptimised, each vector operation is several calls. `sha2` is optimised in all builds.
+            // Unoptimised, each vector operation is several calls. `sha2` is optimised in all
+            // builds.
             false if !level.is_fallback() && !cfg!(unoptimised) => Method::Lanes(level),
             _ => Method::OneByOne,
         }

@@ -2,9 +2,9 @@
 
 use std::env;
 
-/// The seeds of a test that has `all` of them. `KITH_SIM_PERCENT` says how many of these run; without
-/// it, only the first does. `KITH_SIM_SEEDS` sets a number instead, and `share` divides either.
-/// `KITH_SIM_SEED` replays one.
+/// The seeds of a test that has `all` of them. `KITH_SIM_PERCENT` says how many of these run;
+/// without it, only the first does. `KITH_SIM_SEEDS` sets a number instead, and `share` divides
+/// either. `KITH_SIM_SEED` replays one.
 pub fn chosen(all: u64, share: u64) -> Vec<u64> {
     if let Some(seed) = number("KITH_SIM_SEED") {
         return vec![seed];
