@@ -70,7 +70,7 @@ fn with_marks(marks: &str, commands: &str) -> Done {
         for part in lib toolchain steps tiers; do source "$0/scripts/$part.sh"; done
         mkdir src tests && printf '#[test]\nfn long()' >tests/one.rs
         say "$1" >program && chmod +x program
-        executable[one]=./program package_of[one]=.
+        printf '.\tone\t./program\n' >"$step_files/programs"
         {commands}"#
     );
     let mut bash = Command::new("bash");
@@ -80,12 +80,15 @@ fn with_marks(marks: &str, commands: &str) -> Done {
 #[test]
 fn the_full_tier_runs_all_that_it_can_without_root_and_nothing_twice() {
     let ran = |commands| with_marks(MARKS, commands).stdout.replace("-- one\n", "");
-    assert_eq!(ran("slow_tests_of one"), "ran long shell\n");
+    assert_eq!(ran("each_program slow_tests_of"), "ran long shell\n");
     assert_eq!(
-        ran("selected=('system tests'); slow_tests_of one; system_tests_of one"),
+        ran("selected=('system tests'); each_program slow_tests_of; each_program system_tests_of"),
         "ran long\nran mounts shell rare\n"
     );
-    assert_eq!(ran("echo 'long full: slow' >marks; system_tests_of one; echo none"), "none\n");
+    assert_eq!(
+        ran("echo 'long full: slow' >marks; each_program system_tests_of; echo none"),
+        "none\n"
+    );
 }
 
 #[test]
