@@ -198,6 +198,7 @@ fn rules_outside_the_folder_stop_it() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_database_with_a_hot_journal_is_reported_as_torn() {
     let bench = Bench::new();
     fs::write(bench.path("db"), [&b"SQLite format 3\0"[..], &[0; 496]].concat()).unwrap();

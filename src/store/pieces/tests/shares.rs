@@ -197,6 +197,7 @@ fn a_file_that_is_renamed_while_it_is_read_costs_another_look() {
 }
 
 #[test]
+#[ignore = "full: slow"]
 fn a_directory_that_never_rests_is_shared_without_what_went_away() {
     let play = Play::new();
     (0..60).for_each(|n| _ = play.file(&format!("mail/{n}"), &noise(n, 100)));
@@ -342,6 +343,7 @@ fn progress_is_told_and_ends_with_all() {
 
 /// Changes a shared file in several ways. The file must not be served afterwards.
 #[test]
+#[ignore = "full: slow"]
 fn a_changed_file_is_never_served_under_its_old_id() {
     type Change = fn(&Path);
     let size = 3 * MIB;
