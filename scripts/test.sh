@@ -159,6 +159,8 @@ for component in fmt clippy; do
     cargo "$component" --version >/dev/null 2>&1 || step "rustup $component" \
         rustup component add "${component/fmt/rustfmt}"
 done
+# The default tier and the build may need some of the packages.
+if is_selected tests || ! has cc; then step 'what tests need' install_needs "$for_windows"; fi
 step 'tests' quick_tests
 beside 'what tests need' building_steps
 step 'what tests need' install_needs "$for_windows"
