@@ -208,9 +208,7 @@ mod tests {
 
     #[test]
     fn it_is_said_who_can_join() {
-        insta::assert_snapshot!(about(&invitation()), @"
-        Anyone who has it can join your network, so send it privately.
-        ");
+        insta::assert_snapshot!(about(&invitation()), @"Anyone who has it can join your network, so send it privately.");
         let open =
             Invitation { has_secret: false, reachable: false, known_only: true, ..invitation() };
         insta::assert_snapshot!(about(&open), @"
