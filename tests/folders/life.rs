@@ -332,6 +332,8 @@ fn live(disk: Option<&str>, old: Option<&str>, test: fn(&mut Life, u64, Duration
     let outcome = catch_unwind(AssertUnwindSafe(|| test(&mut life, seed, duration)));
     eprintln!("seed {seed}: {}", life.people.summary());
     if let Err(panic) = outcome {
+        // The seed does not repeat a run, because the daemons' timing changes what people find.
+        eprintln!("{}", life.people.said.join("\n"));
         if std::env::var_os("KITH_LIFE_KEEP").is_some() {
             life.keep_files();
         }

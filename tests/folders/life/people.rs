@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::{Read, Seek, Write};
+use std::io::{ErrorKind, Read, Seek, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt, symlink};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
 use kith::folders::is_conflict;
@@ -158,10 +158,9 @@ impl People {
     /// Records what has been moved to the directory `away`, and deletes it. Moving first shows exactly what a person
     /// has removed, whatever the daemon does at the same moment.
     fn empty_away(&mut self, machine: &Machine) -> Vec<Id> {
-        let ids: Vec<Id> = places(&machine.at("away")).into_values().collect();
+        let mut ids = Vec::new();
+        remove_tree(&machine.at("away"), &mut |id| ids.push(id));
         self.removed.extend(&ids);
-        // The daemon may still write to a directory that it has open.
-        let _ = fs::remove_dir_all(machine.at("away"));
         fs::create_dir_all(machine.at("away")).expect("made");
         ids
     }
@@ -348,6 +347,25 @@ impl People {
     }
 }
 
+/// Removes a file or directory, and reports each content in it. The daemon may still have a
+/// directory open, and add or replace files. So each entry is examined only after it was moved out.
+fn remove_tree(path: &Path, report: &mut dyn FnMut(Id)) {
+    if !path.symlink_metadata().expect("it is there").is_dir() {
+        id_at(path).into_iter().for_each(report);
+        return fs::remove_file(path).expect("removed");
+    }
+    let taken = PathBuf::from(format!("{}+", path.display()));
+    while let Err(error) = fs::remove_dir(path) {
+        assert_eq!(error.kind(), ErrorKind::DirectoryNotEmpty);
+        for entry in fs::read_dir(path).expect("listed") {
+            match fs::rename(entry.expect("listed").path(), &taken) {
+                Ok(()) => remove_tree(&taken, report),
+                Err(error) => assert_eq!(error.kind(), ErrorKind::NotFound),
+            }
+        }
+    }
+}
+
 /// Writes a file that only its owner may read.
 fn create(path: &Path, id: Id) -> std::io::Result<()> {
     File::options().write(true).create_new(true).mode(0o600).open(path)?.write_all(&content(id))
@@ -357,4 +375,22 @@ fn create(path: &Path, id: Id) -> std::io::Result<()> {
 fn open(path: &Path) -> std::io::Result<File> {
     let no_follow = OFlags::NOFOLLOW.bits().cast_signed();
     File::options().read(true).write(true).custom_flags(no_follow).open(path)
+}
+
+#[test]
+fn a_file_that_arrives_in_a_directory_during_its_removal_counts_as_removed() {
+    let home = tempfile::tempdir().unwrap();
+    let at = |path| home.path().join(path);
+    fs::create_dir_all(at("away/photos")).unwrap();
+    create(&at("away/photos/old"), 1).unwrap();
+    create(&at("staged"), 2).unwrap();
+    let mut held_open = Some(File::open(at("away/photos")).unwrap());
+    let mut removed = Vec::new();
+    remove_tree(&at("away"), &mut |id| {
+        removed.push(id);
+        if let Some(dir) = held_open.take() {
+            renameat_with(CWD, at("staged"), dir, "new", RenameFlags::NOREPLACE).unwrap();
+        }
+    });
+    assert_eq!((removed, fs::read_dir(&home).unwrap().count()), (vec![1, 2], 0));
 }
