@@ -126,7 +126,8 @@ is_complete() {
     2) end=$(($(header_field 40 4) + $(header_field 58 2) * $(header_field 60 2))) ;;
     *) die "cannot read the header of $location with od" ;;
     esac
-    [ "$size" -ge "$end" ]
+    # Some copiers set the length first, and leave zeros. A packed program has no table.
+    [ "$size" -ge "$end" ] && { [ "$end" = 0 ] || od -An -tx1 -j$((end - 40)) -N40 "$work/kith" | grep -q '[1-9a-f]'; }
 }
 
 take_copy() {

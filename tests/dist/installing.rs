@@ -218,6 +218,7 @@ fn a_copy_that_is_no_working_kith_leaves_the_old_binary() {
         ("head -c 20 /bin/bash >copy", "is incomplete"),
         ("head -c 9000 /bin/bash >copy", "is incomplete"),
         ("head -c -1 /bin/bash >copy", "is incomplete"),
+        ("head -c -512 /bin/bash >copy; truncate -r /bin/bash copy", "is incomplete"),
         ("sed 's/GLIBC_2/GLIBC_9/g; s/ld-musl/ld-none/' /bin/bash >copy", "no newer glibc"),
         // The header names the processor at byte 18.
         ("{ head -c 18 /bin/bash; printf zz; tail -c +21 /bin/bash; } >copy", "type (x86_64)"),
@@ -234,6 +235,7 @@ fn the_length_of_a_32_bit_copy_is_checked() {
     let mut program = [0; 132];
     program[..5].copy_from_slice(b"\x7fELF\x01");
     (program[32], program[46], program[48]) = (52, 40, 2);
+    program[92..].fill(1);
     for (length, reason) in [(131, "is incomplete"), (132, "does not run on this machine")] {
         fs::write(machine.at("copy"), &program[..length]).unwrap();
         machine.refuses(&["copy"], reason);
