@@ -216,7 +216,7 @@ fn a_copy_that_is_no_working_kith_leaves_the_old_binary() {
         ("cat release/*armv7.tar.gz >copy", "is not a Linux program"),
         ("cat /bin/bash >copy", "is not kith"),
         ("head -c 20 /bin/bash >copy", "is incomplete"),
-        ("head -c 9000 /bin/bash >copy", "is incomplete"),
+        ("head -c 9000 /bin/bash >copy", "is incomplete; copy it again"),
         ("head -c -1 /bin/bash >copy", "is incomplete"),
         ("head -c -512 /bin/bash >copy; truncate -r /bin/bash copy", "is incomplete"),
         ("sed 's/GLIBC_2/GLIBC_9/g; s/ld-musl/ld-none/' /bin/bash >copy", "no newer glibc"),
