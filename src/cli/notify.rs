@@ -4,7 +4,7 @@ use std::io;
 
 use super::letters::print_note;
 use crate::api::shapes::Received;
-use crate::os::notifications::Desktop;
+use crate::os::notifications::{Desktop, Urgency};
 use crate::text::{escape, written};
 
 /// Maximum number of notices for letters that come together.
@@ -56,7 +56,7 @@ impl Notices {
         }
         for (title, text) in notices {
             let Some(desktop) = &self.desktop else { return };
-            if let Err(error) = desktop.show(&title, &text) {
+            if let Err(error) = desktop.show(&title, &text, Urgency::Normal) {
                 self.failed(&error);
             }
         }

@@ -13,6 +13,15 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Whether a call is in progress. It keeps a desktop that hangs from collecting threads.
 static IS_BUSY: AtomicBool = AtomicBool::new(false);
 
+/// How much attention a notification asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Urgency {
+    /// The desktop hides the notification after a few seconds.
+    Normal,
+    /// Linux shows the notification until it is closed, and Windows marks it as an error.
+    Critical,
+}
+
 /// The notification service of the user's desktop.
 pub struct Desktop(sys::Desktop);
 
@@ -23,11 +32,11 @@ impl Desktop {
     }
 
     /// Shows a notification. Markup in `text` has no effect.
-    pub fn show(&self, title: &str, text: &str) -> io::Result<()> {
+    pub fn show(&self, title: &str, text: &str, urgency: Urgency) -> io::Result<()> {
         let desktop = self.0.clone();
         // Every system ends a string at NUL.
         let [title, text] = [title, text].map(|text| text.replace('\0', " "));
-        bounded(move || desktop.show(&title, &text))
+        bounded(move || desktop.show(&title, &text, urgency))
     }
 }
 

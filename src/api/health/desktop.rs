@@ -1,9 +1,10 @@
-//! Shows new problems on the desktop.
+//! Shows problems on the desktop.
 
 use std::io;
 
 use super::shapes::Problem;
-use crate::os::notifications::Desktop;
+use crate::health::Severity;
+use crate::os::notifications::{Desktop, Urgency};
 use crate::text::{ITEMS_NAMED, escape, escape_to};
 
 /// Maximum width of a problem in a notification.
@@ -17,5 +18,7 @@ pub(super) async fn show(problems: &[Problem]) -> io::Result<()> {
     };
     let lines = problems.iter().take(ITEMS_NAMED).map(|one| escape_to(&one.line, COLUMNS_MAX));
     let text = Vec::from_iter(lines).join("\n");
-    tokio::task::spawn_blocking(move || Desktop::find()?.show(&title, &text)).await?
+    let is_critical = problems.iter().any(|one| one.severity == Severity::Critical.into());
+    let urgency = if is_critical { Urgency::Critical } else { Urgency::Normal };
+    tokio::task::spawn_blocking(move || Desktop::find()?.show(&title, &text, urgency)).await?
 }

@@ -2,6 +2,8 @@
 
 use std::io;
 
+use crate::notifications::Urgency;
+
 #[derive(Clone)]
 pub(crate) struct Desktop {
     /// Whether the desktop reads the text as markup.
@@ -14,10 +16,15 @@ impl Desktop {
         Ok(Desktop { has_markup: capabilities.iter().any(|name| name == "body-markup") })
     }
 
-    pub(crate) fn show(&self, title: &str, text: &str) -> io::Result<()> {
+    pub(crate) fn show(&self, title: &str, text: &str, urgency: Urgency) -> io::Result<()> {
         let body = if self.has_markup { without_markup(text) } else { text.to_owned() };
         let mut notification = notify_rust::Notification::new();
         notification.appname("kith").summary(title).body(&body);
+        if urgency == Urgency::Critical {
+            // Some desktops ignore the urgency, and others the timeout.
+            notification.urgency(notify_rust::Urgency::Critical);
+            notification.timeout(notify_rust::Timeout::Never);
+        }
         notification.show().map(drop).map_err(io::Error::other)
     }
 }

@@ -3,6 +3,8 @@
 use std::io::{self, Write};
 use std::process::{Command, Stdio};
 
+use crate::notifications::Urgency;
+
 const OSASCRIPT: &str = "/usr/bin/osascript";
 
 #[derive(Clone)]
@@ -13,7 +15,8 @@ impl Desktop {
         std::fs::metadata(OSASCRIPT).map(|_| Desktop)
     }
 
-    pub(crate) fn show(&self, title: &str, text: &str) -> io::Result<()> {
+    /// AppleScript cannot set an urgency.
+    pub(crate) fn show(&self, title: &str, text: &str, _: Urgency) -> io::Result<()> {
         let script = crate::notifications::apple_script(title, text);
         let mut command = Command::new(OSASCRIPT);
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());

@@ -5,11 +5,13 @@ use std::io;
 use std::ptr::null_mut;
 
 use windows_sys::Win32::UI::Shell::{
-    NIF_ICON, NIF_INFO, NIF_TIP, NIM_ADD, NIM_MODIFY, NOTIFYICONDATAW, Shell_NotifyIconW,
+    NIF_ICON, NIF_INFO, NIF_TIP, NIIF_ERROR, NIM_ADD, NIM_MODIFY, NOTIFYICONDATAW,
+    Shell_NotifyIconW,
 };
 use windows_sys::Win32::UI::WindowsAndMessaging::{IDI_APPLICATION, LoadIconW};
 
 use super::window;
+use crate::notifications::Urgency;
 
 #[derive(Clone)]
 pub(crate) struct Desktop;
@@ -19,9 +21,12 @@ impl Desktop {
         update(&icon()?).map(|()| Desktop)
     }
 
-    pub(crate) fn show(&self, title: &str, text: &str) -> io::Result<()> {
+    pub(crate) fn show(&self, title: &str, text: &str, urgency: Urgency) -> io::Result<()> {
         let mut icon = icon()?;
         icon.uFlags |= NIF_INFO;
+        if urgency == Urgency::Critical {
+            icon.dwInfoFlags = NIIF_ERROR;
+        }
         icon.szInfoTitle = truncated(title);
         // An empty text would remove the notification.
         icon.szInfo = truncated(if text.is_empty() { " " } else { text });

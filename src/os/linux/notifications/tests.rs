@@ -7,14 +7,14 @@ use std::process::Command;
 use std::sync::mpsc::channel;
 
 use self::bus::{Service, has, serve};
-use crate::notifications::Desktop;
+use crate::notifications::{Desktop, Urgency};
 
 /// Runs the test `name` again as the client. Returns its output and the notifications that it has sent, or `None` in
 /// the client itself.
 fn show_on(name: &str, service: Option<Service>) -> Option<(String, Vec<Vec<u8>>)> {
     if std::env::var_os("IS_CLIENT").is_some() {
-        let shown =
-            Desktop::find().and_then(|desktop| desktop.show("From bob", "<b>hi</b> &\0bye"));
+        let shown = Desktop::find()
+            .and_then(|desktop| desktop.show("From bob", "<b>hi</b> &\0bye", Urgency::Normal));
         println!("result: {}", shown.map_or_else(|error| error.to_string(), |()| "shown".into()));
         return None;
     }
