@@ -85,11 +85,13 @@ pub enum EventKind {
     Problem,
     /// That problem is over.
     ProblemEnded,
+    /// A critical problem has lasted another week.
+    ProblemReminder,
 }
 
 impl EventKind {
     /// All types.
-    pub const ALL: [EventKind; 21] = [
+    pub const ALL: [EventKind; 22] = [
         EventKind::NodeDown,
         EventKind::NodeUp,
         EventKind::Offline,
@@ -111,6 +113,7 @@ impl EventKind {
         EventKind::Started,
         EventKind::Problem,
         EventKind::ProblemEnded,
+        EventKind::ProblemReminder,
     ];
 
     /// The types that report a change of the devices at once.
@@ -146,6 +149,7 @@ impl EventKind {
             EventKind::Started => "started",
             EventKind::Problem => "problem",
             EventKind::ProblemEnded => "problem-ended",
+            EventKind::ProblemReminder => "problem-reminder",
         }
     }
 
@@ -173,6 +177,7 @@ impl EventKind {
                 | Self::Query
                 | Self::Problem
                 | Self::ProblemEnded
+                | Self::ProblemReminder
         ) || Self::OF_DEVICES.contains(&self)
     }
 
@@ -191,6 +196,7 @@ impl EventKind {
                 | Self::FolderOffered
                 | Self::Problem
                 | Self::ProblemEnded
+                | Self::ProblemReminder
         )
     }
 }

@@ -1,7 +1,7 @@
 //! Reports that others pass on, notifications and mutes.
 
 use std::fs;
-use std::io::{Read, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixListener;
@@ -9,6 +9,8 @@ use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 
 use super::{Device, bus};
+use crate::common::clock::{Clock, DAY, HOUR, MINUTE};
+use crate::common::ports::free_port;
 use crate::common::{LONG, text};
 
 const BEGAN: &str = "problem nas folder-missing";
@@ -120,41 +122,111 @@ fn the_only_other_device_going_off_without_a_word_is_no_problem() {
     nas.expect_told(&[]);
 }
 
+/// Whether a notification has the urgency 2, and the timeout 0, which means none.
+fn is_urgent(call: &[u8]) -> bool {
+    bus::has(call, "urgency\0\x01y\0\x02") && call.ends_with(&[0; 4])
+}
+
+/// Gives a device a critical problem.
+fn lose_folder(device: &Device) {
+    fs::create_dir(device.path("papers")).unwrap();
+    device.tell("folder add papers");
+    device.rename("papers", "away");
+    device.expect_told(&[BEGAN]);
+}
+
+/// Lets up to ten minutes pass until something arrives.
+fn soon<T>(arrivals: &Receiver<T>, clock: &mut Clock, device: &Device) -> T {
+    let arrived = (0..30).find_map(|_| {
+        clock.skip(MINUTE / 3, &[device.node().process()]);
+        arrivals.try_recv().ok()
+    });
+    arrived.unwrap_or_else(|| arrivals.recv_timeout(LONG).unwrap())
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_critical_problem_is_urgent_on_a_desktop_that_appears_later_and_again_after_a_week() {
+    let mut nas = Device::called("nas", None);
+    let mut clock = Clock::new(nas.home.path());
+    nas.configure("[[hooks]]\nevent = 'problem-reminder'\nfolder = 'papers'\ncommand = 'false'\n");
+    nas.start_with(|setup| setup.on(&clock));
+    lose_folder(&nas);
+    clock.skip(DAY, &[nas.node().process()]);
+    let shown = desktop(&nas);
+    assert!(is_urgent(&soon(&shown, &mut clock, &nas)));
+
+    nas.stop();
+    clock.skip(6 * DAY, &[]);
+    nas.start_with(|setup| setup.on(&clock));
+    let reminder = soon(&shown, &mut clock, &nas);
+    assert!(is_urgent(&reminder) && bus::has(&reminder, "folder papers"));
+    let warning = soon(&shown, &mut clock, &nas);
+    assert!(!is_urgent(&warning) && bus::has(&warning, "failed on problem-reminder"));
+    nas.expect_told(&[BEGAN, "problem nas hook"]);
+}
+
+/// The texts that a push server accepts. Its first answer is an error.
+fn push_server(port: u16) -> Receiver<String> {
+    let server = TcpListener::bind(("127.0.0.1", port)).unwrap();
+    let (sender, posted) = channel();
+    thread::spawn(move || {
+        for (number, mut stream) in server.incoming().flatten().enumerate() {
+            let mut reader = BufReader::new(&stream);
+            let lines = reader.by_ref().lines().map(Result::unwrap);
+            let head = Vec::from_iter(lines.take_while(|line| !line.is_empty()));
+            let length = head.iter().find_map(|line| line.strip_prefix("Content-Length: "));
+            let mut body = vec![0; length.unwrap().parse().unwrap()];
+            reader.read_exact(&mut body).unwrap();
+            if number == 0 {
+                stream.write_all(b"HTTP/1.1 503 Service Unavailable\r\n\r\n").unwrap();
+            } else {
+                stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").unwrap();
+                sender.send(String::from_utf8(body).unwrap()).unwrap();
+            }
+        }
+    });
+    posted
+}
+
 #[test]
 #[ignore = "system: needs curl"]
-fn the_hooks_of_the_manual_reach_a_phone_and_a_mailbox() {
-    let (mut laptop, nas) = pair();
-    let server = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = format!("http://{}", server.local_addr().unwrap());
+fn the_hooks_of_the_manual_reach_a_mailbox_and_after_an_outage_a_phone() {
+    let mut nas = Device::called("nas", None);
+    let mut clock = Clock::new(nas.home.path());
+    let port = free_port();
+    let address = format!("http://127.0.0.1:{port}");
     for block in include_str!("../../docs/health.md").split("```toml").skip(1) {
         let hooks =
             block.split("```").next().unwrap().replace("https://ntfy.example.org", &address);
         assert!(!hooks.contains("https://"), "{hooks}");
-        laptop.configure(&hooks);
+        nas.configure(&hooks);
     }
-    let (sender, posted) = channel();
-    thread::spawn(move || {
-        let (mut stream, _) = server.accept().unwrap();
-        let mut request = Vec::new();
-        let mut byte = [0];
-        while !request.ends_with(b"by itself") {
-            stream.read_exact(&mut byte).unwrap();
-            request.extend(byte);
-        }
-        stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").unwrap();
-        sender.send(String::from_utf8(request).unwrap()).unwrap();
-    });
-    fs::write(laptop.path("mail"), "#!/bin/sh\n{ echo \"$@\"; cat; } >draft; mv draft mailbox\n")
-        .unwrap();
-    fs::set_permissions(laptop.path("mail"), fs::Permissions::from_mode(0o700)).unwrap();
-    let path = format!("{}:{}", laptop.home.path().display(), std::env::var("PATH").unwrap());
-    laptop.start_with(|setup| setup.env("PATH", &path));
+    for (name, script) in [
+        ("mail", "{ echo \"$@\"; cat; } >draft; mv draft mailbox"),
+        ("sleep", "echo >>retries; exec /bin/sleep 0.02"),
+    ] {
+        fs::write(nas.path(name), format!("#!/bin/sh\n{script}\n")).unwrap();
+        fs::set_permissions(nas.path(name), fs::Permissions::from_mode(0o700)).unwrap();
+    }
+    let path = format!("{}:{}", nas.home.path().display(), std::env::var("PATH").unwrap());
+    nas.start_with(|setup| setup.env("PATH", &path).on(&clock));
+    assert_eq!(nas.exit("hooks test --name phone"), Some(1), "a test does not retry");
 
-    nas.rename("papers", "away");
-    laptop.wait("the mail", |laptop| laptop.path("mailbox").exists());
+    lose_folder(&nas);
+    nas.wait("the mail", |nas| nas.path("mailbox").exists());
+    nas.wait("retries", |nas| fs::read(nas.path("retries")).is_ok_and(|all| all.len() > 10));
+    clock.skip(23 * HOUR, &[nas.node().process()]);
+    let posted = push_server(port);
     for sent in
-        [posted.recv_timeout(LONG).unwrap(), fs::read_to_string(laptop.path("mailbox")).unwrap()]
+        [posted.recv_timeout(LONG).unwrap(), fs::read_to_string(nas.path("mailbox")).unwrap()]
     {
-        assert!(sent.contains("nas: folder papers") && sent.contains("mount its disk"), "{sent}");
+        assert!(sent.contains("nas: folder papers") && sent.contains("mount"), "{sent}");
     }
+
+    // The week must not pass while a hook runs, or that hook would time out.
+    nas.stop();
+    clock.skip(7 * DAY, &[]);
+    nas.start_with(|setup| setup.env("PATH", &path).on(&clock));
+    assert!(soon(&posted, &mut clock, &nas).starts_with("reminder: nas: folder papers"));
 }

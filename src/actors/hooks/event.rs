@@ -274,12 +274,16 @@ impl Event {
         Event::new(EventKind::FolderProblem, &summary).with_folder(folder).with_reason(reason)
     }
 
-    /// A problem has begun, or with [`EventKind::ProblemEnded`], is over.
+    /// A problem has begun, still lasts, or is over.
     pub fn problem(event: EventKind, problem: ProblemRef) -> Event {
-        let ended = if event == EventKind::ProblemEnded { "ended: " } else { "" };
+        let stage = match event {
+            EventKind::ProblemEnded => "ended: ",
+            EventKind::ProblemReminder => "reminder: ",
+            _ => "",
+        };
         let folder = problem.folder.as_ref().map(|folder| format!("folder {}: ", folder.name));
         let summary =
-            format!("{ended}{}: {}{}", problem.node.name, folder.unwrap_or_default(), problem.text);
+            format!("{stage}{}: {}{}", problem.node.name, folder.unwrap_or_default(), problem.text);
         let event = Event {
             problem_id: Some(problem.id),
             severity: Some(problem.severity.to_owned()),

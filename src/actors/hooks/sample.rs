@@ -49,7 +49,7 @@ pub(super) fn sample(kind: EventKind, hook: &Hook) -> Event {
             let topic = hook.topics.first().map_or(NAME.into(), ToString::to_string);
             Event { topic: Some(topic), ..Event::broadcast(&node, NAME) }
         }
-        EventKind::Problem | EventKind::ProblemEnded => {
+        EventKind::Problem | EventKind::ProblemEnded | EventKind::ProblemReminder => {
             let problem = ProblemRef {
                 id: "0".repeat(8),
                 kind: Kind::DiskFull.name().into(),

@@ -108,6 +108,7 @@ impl Monitor {
         for change in &changes {
             let (kind, listed) = match change {
                 Change::Began(listed) => (EventKind::Problem, listed),
+                Change::Reminder(listed) => (EventKind::ProblemReminder, listed),
                 Change::Ended(listed) => (EventKind::ProblemEnded, listed),
             };
             let mut problem = assessment.describe(listed);

@@ -1,7 +1,7 @@
 //! Follows findings over time: when one becomes a problem, when the user is told, and when it ends.
 //!
 //! Only time in which the daemon runs counts, so neither sleep nor a jump of the clock raises or
-//! ends anything.
+//! ends anything. Reminders follow the calendar, because a laptop may need months to run a week.
 
 mod entry;
 
@@ -49,11 +49,13 @@ impl Listed {
     }
 }
 
-/// What to tell the user. For each key, the two alternate.
+/// What to tell the user. For each key, `Began` and `Ended` alternate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
     /// There is a new problem.
     Began(Listed),
+    /// It is critical, and the user was last told a week ago.
+    Reminder(Listed),
     /// It is over.
     Ended(Listed),
 }
@@ -71,6 +73,8 @@ pub struct Ledger {
     entries: BTreeMap<Key, Entry>,
     usual_port: Option<u16>,
     observed_ms: Option<u64>,
+    /// The time since the last start, sleep or jump of the clock.
+    awake_ms: u64,
 }
 
 impl Ledger {
@@ -98,6 +102,7 @@ impl Ledger {
     pub fn observe(&mut self, seen: &Observation) -> Vec<Change> {
         let last_ms = self.observed_ms.replace(seen.now_ms);
         let step_ms = last_ms.and_then(|ms| seen.now_ms.checked_sub(ms)).filter(|ms| *ms <= GAP_MS);
+        self.awake_ms = step_ms.map_or(0, |ms| self.awake_ms + ms);
         let present = BTreeMap::from_iter(seen.findings.iter().rev().map(|one| (one.key, one)));
         let mut changes = Vec::new();
         for key in present.keys() {
@@ -116,12 +121,18 @@ impl Ledger {
         }
         self.entries.retain(|_, entry| !entry.is_forgotten());
         let (list, effects) = self.without_effects(seen);
-        for effect in effects {
+        for effect in &effects {
             self.entries.entry(effect.finding.key).and_modify(Entry::explained);
         }
+        // A problem may have ended while this device was off, and that news needs time to arrive.
+        let is_settled = self.awake_ms >= SETTLE_S * 1000;
         for listed in list.into_iter().filter(|one| one.severity != Severity::Note) {
-            if self.entries.get_mut(&listed.finding.key).is_some_and(Entry::raise) {
+            let Some(entry) = self.entries.get_mut(&listed.finding.key) else { continue };
+            if entry.raise() {
+                entry.memo.told_ms = Some(seen.now_ms);
                 changes.push(Change::Began(listed));
+            } else if is_settled && is_repeated(&listed, &effects) && entry.remind(seen.now_ms) {
+                changes.push(Change::Reminder(listed));
             }
         }
         changes
@@ -195,7 +206,7 @@ impl Ledger {
         muted.map(|(key, entry)| remembered(key, entry, now_ms)).collect()
     }
 
-    /// Whether a problem has begun, and no desktop has shown it yet.
+    /// Whether a problem has begun or was repeated, and no desktop has shown it since.
     pub fn awaits_desktop(&self, key: &Key) -> bool {
         self.entries.get(key).is_some_and(|entry| entry.memo.told && !entry.memo.shown)
     }
@@ -232,6 +243,13 @@ impl Ledger {
             mute: entry.and_then(|entry| entry.mute(now_ms)),
         })
     }
+}
+
+/// Whether an unmuted problem is critical, or is listed in place of a critical effect.
+fn is_repeated(listed: &Listed, effects: &[Listed]) -> bool {
+    let hidden = effects.iter().filter(|one| one.finding.is_explained_by(&listed.finding.key));
+    let mut unmuted = std::iter::once(listed).chain(hidden).filter(|one| one.mute.is_none());
+    listed.counts() && unmuted.any(|one| one.finding.severity() == Severity::Critical)
 }
 
 /// A problem of which only the key is left.

@@ -14,6 +14,7 @@ const PATIENCE: u64 = 24 * HOUR;
 const END_AFTER: [u64; 5] = [2_000, 8_000, 30_000, 120_000, 600_000];
 /// How long the ends of a problem are remembered.
 const MEMORY: u64 = HOUR;
+const REMIND_AFTER: u64 = 7 * 24 * HOUR;
 const HOUR: u64 = 3_600_000;
 
 /// The part of an entry that is saved.
@@ -29,6 +30,9 @@ pub(super) struct Memo {
     pub raised: bool,
     /// Whether the hooks were told.
     pub told: bool,
+    /// When they were last told or reminded. Version 0.5 does not save it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub told_ms: Option<u64>,
     /// Whether a desktop has shown it.
     pub shown: bool,
     pub mute: Option<Mute>,
@@ -157,6 +161,19 @@ impl Entry {
         self.memo.raised = self.has_lasted();
         let is_due = self.memo.raised && self.memo.lasted_ms >= TELL_AFTER;
         is_due && self.memo.mute.is_none() && !std::mem::replace(&mut self.memo.told, true)
+    }
+
+    /// Returns whether to tell the user again.
+    pub fn remind(&mut self, now_ms: u64) -> bool {
+        if !self.memo.told || matches!(self.sight, Sight::Awaited(_)) {
+            return false;
+        }
+        // A time in the future comes from a wrong clock, and must not delay the reminder.
+        let told_ms = self.memo.told_ms.or(self.memo.since_ms).map_or(now_ms, |ms| ms.min(now_ms));
+        let is_due = now_ms - told_ms >= REMIND_AFTER;
+        self.memo.told_ms = Some(if is_due { now_ms } else { told_ms });
+        self.memo.shown &= !is_due;
+        is_due
     }
 
     pub fn has_lasted(&self) -> bool {

@@ -2,6 +2,7 @@
 
 mod folders;
 mod messages;
+mod reminders;
 mod reports;
 mod telling;
 
@@ -49,6 +50,7 @@ struct Device {
     tags: Text<1024>,
     reports: usize,
     told: Vec<String>,
+    reminded: Vec<Kind>,
 }
 
 impl Device {
@@ -78,6 +80,7 @@ impl Device {
             tags: Text::default(),
             reports: 0,
             told: Vec::new(),
+            reminded: Vec::new(),
         }
     }
 
@@ -104,10 +107,13 @@ impl Device {
 
     fn step(&mut self, nodes: Vec<NodeView>, now_ms: u64) {
         let changes = self.ledger.observe(&self.look(nodes, now_ms));
-        self.told.extend(changes.iter().map(|change| match change {
-            Change::Began(listed) => format!("+{}", listed.finding.key.kind.name()),
-            Change::Ended(listed) => format!("-{}", listed.finding.key.kind.name()),
-        }));
+        for change in changes {
+            match change {
+                Change::Began(one) => self.told.push(format!("+{}", one.finding.key.kind.name())),
+                Change::Reminder(one) => self.reminded.push(one.finding.key.kind),
+                Change::Ended(one) => self.told.push(format!("-{}", one.finding.key.kind.name())),
+            }
+        }
         let problems = self.ledger.reported(&self.id);
         let report = Report { version: Version::current(), problems, ..Report::default() };
         if self.publisher.is_due(now_ms, &report.problems) && self.publisher.offer(now_ms, &report)

@@ -4,7 +4,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-fn with_missing_disk() -> World {
+pub(super) fn with_missing_disk() -> World {
     let mut world = World::new();
     world.nas.folder.problems = vec![MISSING];
     world.run(10);
