@@ -12,7 +12,7 @@ cd "$ROOT"
 
 FULL_STEPS=('slow tests' 'slow core tests' 'long simulations')
 SYSTEM_STEPS=('system tests' scripts python javascript 'cargo deny' 'cargo fmt' 'cargo clippy' tiers
-    page 'replica format' browser 'five nodes')
+    page alerts 'replica format' browser 'five nodes')
 PLATFORM_STEPS=(macOS 'Windows build' 'Wine unit tests' 'Wine smoke test')
 RELEASE_STEPS=('cargo doc' 'macOS program') # in no tier
 STEPS=(tests "${FULL_STEPS[@]}" "${SYSTEM_STEPS[@]}" "${PLATFORM_STEPS[@]}" "${RELEASE_STEPS[@]}")
@@ -101,6 +101,11 @@ dependencies() (
     cargo-deny --locked check licenses sources bans
 )
 
+alerts() (
+    use_promtool || skip 'promtool is missing: install Prometheus'
+    promtool test rules tests/dist/alerts.yml
+)
+
 # In a function that is a step, only the last command's status counts, so all are chained with &&.
 page() (
     cd "$ROOT/web" && page_packages &&
@@ -170,6 +175,7 @@ step 'javascript' scripts/lint.sh javascript
 step 'cargo deny' dependencies
 step 'cargo fmt' cargo fmt --check
 step 'page' page
+step 'alerts' alerts
 await_background
 # If everything can be tested, a skipped test is a failure.
 if is_selected 'system tests' && all_can_be_tested; then export KITH_TESTS_COMPLETE=1; fi

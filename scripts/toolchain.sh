@@ -53,6 +53,18 @@ use_cargo_deny() {
 
 compile_cargo_deny() { cargo install --quiet --locked --debug --root "$TOOLS/cargo-deny" cargo-deny@0.19.0; }
 
+# Debian's package is only unpacked, because installing it would start a server.
+use_promtool() {
+    local prefix=$TOOLS/prometheus package=promtool
+    PATH=$PATH:$prefix/usr/bin
+    has promtool && return
+    has apt-get && mkdir -p "$prefix" || return
+    apt-cache show prometheus &>/dev/null || { can_install_packages && apt-get update -qq; }
+    # Before Debian 13, promtool has no package of its own.
+    [[ -n $(apt-cache madison "$package") ]] || package=prometheus
+    (cd "$prefix" && apt-get download -qq "$package" && dpkg-deb -x ./*.deb . && rm ./*.deb)
+}
+
 has_std() { compgen -G "$(rustc --print target-libdir --target "$1")/libstd-*" >/dev/null; }
 
 # Provides Rust's standard library for a target: from the active toolchain, from rustup, or built from source in a

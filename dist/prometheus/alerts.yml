@@ -1,5 +1,7 @@
 # Alerts on the metrics of kith daemons. Each says what it means and what to do. The thresholds suit a few dozen
 # nodes; review them for larger networks.
+#
+# Devices may sleep, so the alerts about offline devices need the label always_on (see scrape.yml).
 
 groups:
   - name: kith
@@ -14,7 +16,9 @@ groups:
           description: "The daemon is not running, its API has moved to another port (see control.addr), or the token is wrong."
 
       - alert: KithPartDoesNotAnswer
-        expr: kith_service_up == 0
+        expr: >
+          kith_service_up == 0
+          unless on (instance) kith_problem{kind="unresponsive",muted="true"}
         for: 1m
         labels:
           severity: critical
@@ -31,7 +35,9 @@ groups:
           description: "One of them failed. The log has the reason; please report it."
 
       - alert: KithAlone
-        expr: kith_joined == 0
+        expr: >
+          kith_joined{always_on="true"} == 0
+          unless on (instance) kith_problem{kind=~"alone|cut-off|removed",muted="true"}
         for: 5m
         labels:
           severity: critical
@@ -40,7 +46,7 @@ groups:
           description: "None of its configured devices is reachable; kith devices shows why."
 
       - alert: KithNodesUnreachable
-        expr: kith_nodes{state="unreachable"} > 0
+        expr: kith_nodes{always_on="true",state="unreachable"} > 0
         for: 2m
         labels:
           severity: warning
@@ -49,7 +55,7 @@ groups:
           description: "They became unreachable together and are probably still running; check the network between them."
 
       - alert: KithNodesFailed
-        expr: kith_nodes{state="failed"} > 0
+        expr: kith_nodes{always_on="true",state="failed"} > 0
         for: 10m
         labels:
           severity: warning
@@ -58,7 +64,9 @@ groups:
           description: "kith graph lists them, and kith why WHO shows the events for one."
 
       - alert: KithViewsDiffer
-        expr: max(kith_nodes{state="alive"}) - min(kith_nodes{state="alive"}) > 0
+        expr: >
+          max(kith_nodes{always_on="true",state="alive"})
+          - min(kith_nodes{always_on="true",state="alive"}) > 0
         for: 5m
         labels:
           severity: warning
@@ -76,7 +84,9 @@ groups:
           description: "They reconnect immediately, so other nodes do not notice. Check for an unreliable network path, or two daemons with one key."
 
       - alert: KithMachineSlow
-        expr: kith_slowness_level >= 4
+        expr: >
+          kith_slowness_level >= 4
+          unless on (instance) kith_problem{kind="overloaded",severity!="note",muted="true"}
         for: 5m
         labels:
           severity: warning
@@ -84,8 +94,29 @@ groups:
           summary: "The machine of {{ $labels.instance }} is overloaded"
           description: "Timeouts are extended, so failures are detected later. Give the daemon more CPU time, or find what is using it."
 
+      - alert: KithCriticalProblem
+        expr: kith_problem{severity="critical",muted="false"} > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.device }} has the critical problem {{ $labels.kind }}"
+          description: "Data is at risk, or is not stored. kith status shows what to do."
+
+      # A device that starts while the others sleep is cut off. kith also waits three days to tell.
+      - alert: KithCutOff
+        expr: kith_problem{kind="cut-off",muted="false"} > 0
+        for: 3d
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.device }} has reached no other device for three days"
+          description: "If another device is on, kith doctor shows why they do not connect."
+
       - alert: KithProblems
-        expr: kith_problems > 0
+        expr: >
+          sum without (kind, severity, device, folder, muted)
+          (kith_problem{kind!="cut-off",severity!="note",muted="false"}) > 0
         for: 15m
         labels:
           severity: warning
@@ -111,7 +142,9 @@ groups:
           description: "They resume automatically when space is free. pieces.quota_bytes also limits them."
 
       - alert: KithLettersExpire
-        expr: increase(kith_letters_ended_total{state=~"expired|failed"}[1h]) > 0
+        expr: >
+          increase(kith_letters_ended_total{state=~"expired|failed"}[1h]) > 0
+          and on (instance) kith_problem{kind="message-failed",muted="false"}
         labels:
           severity: warning
         annotations:
@@ -119,7 +152,9 @@ groups:
           description: "kith messages shows which and why. Usually the recipient was offline for longer than mail.ttl."
 
       - alert: KithFolderProblem
-        expr: kith_folder_problems > 0
+        expr: >
+          kith_folder_problems > 0
+          and on (instance, folder) kith_problem{severity!="note",muted="false"}
         for: 15m
         labels:
           severity: warning
@@ -128,15 +163,24 @@ groups:
           description: "It has stopped, holds changes, cannot apply changes or is out of space. kith folders shows the fixes."
 
       - alert: KithFolderMassChange
-        expr: kith_folder_mass_changes > 0
+        expr: >
+          kith_folder_mass_changes > 0
+          unless on (instance, folder)
+          kith_problem{kind="mass-change",severity!="note",muted="true"}
         labels:
           severity: warning
         annotations:
           summary: "Many files in {{ $labels.folder }} on {{ $labels.instance }} were deleted or rewritten"
           description: "kith folders prints the commands that undo the change or dismiss this alert."
 
+      # A muted problem of the folder, or of the member's storage, counts as the known cause.
       - alert: KithFolderMemberBehind
-        expr: kith_folder_member_backlog > 0
+        expr: >
+          kith_folder_member_backlog{always_on="true"} > 0
+          unless on (instance, folder) kith_problem{severity!="note",muted="true"}
+          unless on (instance, label) label_replace(
+            kith_problem{kind=~"state-disk|replica-full|replica-storage",muted="true"},
+            "label", "$1", "device", "(.*)")
         for: 24h
         labels:
           severity: warning

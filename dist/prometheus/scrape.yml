@@ -24,3 +24,6 @@ scrape_configs:
     label_value_length_limit: 512
     static_configs:
       - targets: ["127.0.0.1:9300"]
+        # If no device of the network ever sleeps, this enables the alerts about offline devices.
+        # labels:
+        #   always_on: "true"
