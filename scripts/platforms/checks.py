@@ -39,5 +39,8 @@ def step(title: str) -> Iterator[None]:
     try:
         yield
         outcome = "ok"
+    except Exception as error:
+        title += f": {error}"
+        raise
     finally:
         print(f"{outcome:4} {time.monotonic() - start:5.1f} s  {title}", flush=True)
