@@ -4,6 +4,7 @@ mod browsing;
 mod commands;
 mod disk;
 pub(super) mod events;
+mod flushing;
 mod hosting;
 mod replica_jobs;
 mod requests;

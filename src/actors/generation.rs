@@ -348,6 +348,7 @@ impl Generation {
             resolve_conflict: to(&self.folders),
             folders: to(&self.folders),
             leftovers: to(&self.folders),
+            flush_folders: to(&self.folders),
             control_folder: to(&self.folders),
             folder_versions: to(&self.folders),
             folder_log: to(&self.folders),

@@ -6,13 +6,13 @@ use super::messages::{
     AcceptFolder, Acknowledge, AddFolder, AddOffer, ChangeHosting, ChangeMembers, ChangeSetting,
     ChangeSharing, ChangeTags, ClearTransfers, CloseForward, ConfigWanted, ConflictWanted, Connect,
     ControlFolder, ControlReplica, ConversationWanted, Decide, DeclineFiles, DeleteLetters,
-    DeliveriesWanted, FiguresWanted, FilesSent, FindLetters, FindPath, FolderLogWanted,
-    FolderOffersWanted, FoldersWanted, Forget, ForwardsWanted, FreePath, GetFile, HostedWanted,
-    LeaveFolder, LeftoversWanted, LetterWanted, LettersWanted, ListFolder, MembersWanted,
-    OpenForward, OpenPort, PeersWanted, PendingRestartWanted, PinsWanted, PlanSharing, Probe, Pull,
-    Push, ReadPart, RefreshRouterPort, RelaysWanted, Reload, ResolveConflict, RestoreFile,
-    SettingsWanted, Share, Shout, Shutdown, StartQuery, StatusWanted, StopOffer, StopTransfer,
-    Tell, Trace, UnpinLabel, VersionsWanted, WebUiAccess, WhyWanted,
+    DeliveriesWanted, FiguresWanted, FilesSent, FindLetters, FindPath, FlushFolders,
+    FolderLogWanted, FolderOffersWanted, FoldersWanted, Forget, ForwardsWanted, FreePath, GetFile,
+    HostedWanted, LeaveFolder, LeftoversWanted, LetterWanted, LettersWanted, ListFolder,
+    MembersWanted, OpenForward, OpenPort, PeersWanted, PendingRestartWanted, PinsWanted,
+    PlanSharing, Probe, Pull, Push, ReadPart, RefreshRouterPort, RelaysWanted, Reload,
+    ResolveConflict, RestoreFile, SettingsWanted, Share, Shout, Shutdown, StartQuery, StatusWanted,
+    StopOffer, StopTransfer, Tell, Trace, UnpinLabel, VersionsWanted, WebUiAccess, WhyWanted,
 };
 use crate::hooks::Dispatcher;
 use crate::mesh::topology::Topology;
@@ -133,6 +133,8 @@ pub struct Services {
     pub change_hosting: Recipient<ChangeHosting>,
     /// Folders: lists the folders.
     pub folders: Recipient<FoldersWanted>,
+    /// Folders: sends the paced files.
+    pub flush_folders: Recipient<FlushFolders>,
     /// Folders: lists the versions that lost a conflict in a folder, and its trash.
     pub leftovers: Recipient<LeftoversWanted>,
     /// Folders: reads the two sides of a conflict.

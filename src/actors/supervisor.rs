@@ -31,7 +31,7 @@ use super::discovery::Discovery;
 use super::generation::{Generation, SupervisorPorts};
 use super::lifeline::Lifeline;
 use super::listener::Listener;
-use super::messages::{Child, Close, Closed, Exited, Hangup, Open, Shutdown, Stop};
+use super::messages::{Child, Close, Closed, Exited, FlushFolders, Hangup, Open, Shutdown, Stop};
 use super::port_mapper::PortMapper;
 use super::presence;
 use super::send::{send_unbounded, to};
@@ -43,12 +43,15 @@ use crate::mesh::peers::{CloseReason, ConnectionEnd};
 use crate::mesh::record::EPOCH_MAX;
 use crate::net::discovery::Announcement;
 use crate::store::book_db::BookDb;
+use crate::text::escape_to;
 use crate::wire::ByeFrame;
 pub use systemd::LongStart;
 use systemd::Systemd;
 
 /// Maximum time for links to send their last frames.
 const FLUSH: Duration = Duration::from_secs(2);
+/// Maximum time for folders to send their paced files.
+const LAST_SAVES: Duration = Duration::from_secs(2);
 /// Maximum time that stopping takes in all.
 const STOP: Duration = Duration::from_secs(5);
 /// Maximum time for the API to send its last answers.
@@ -334,12 +337,18 @@ impl Supervisor {
         if let Some(control) = &self.control {
             (control.drain)();
         }
-        let Some((registry, topology)) = self.actors.as_ref().map(Generation::speakers) else {
-            return exit(0);
-        };
+        let Some(actors) = &self.actors else { return exit(0) };
+        let (registry, topology) = actors.speakers();
+        let flush = actors.folders.send(FlushFolders { within: LAST_SAVES });
         log::info!("stopping: saying goodbye on {} connections", self.connections.len());
-        let goodbye = Generation::say_goodbye(registry, topology, forget).into_actor(self);
-        ctx.spawn(goodbye.map(|(), supervisor, ctx| {
+        let goodbye = async move {
+            match flush.timeout(LAST_SAVES + LAST_ANSWERS).await {
+                Ok(Ok(left)) => left.iter().for_each(|line| log::warn!("{}", escape_to(line, 400))),
+                _ => log::warn!("stopping: the folders may not have sent their last saves"),
+            }
+            Generation::say_goodbye(registry, topology, forget).await;
+        };
+        ctx.spawn(goodbye.into_actor(self).map(|(), supervisor, ctx| {
             supervisor.hang_up(CloseReason::Leaving);
             let me = ctx.address();
             if supervisor.connections.is_empty() {

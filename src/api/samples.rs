@@ -14,7 +14,7 @@ use crate::folders::replica::host::HostState;
 use crate::folders::replica::protocol::ReplicaSummary;
 use crate::folders::replica::status::ReplicaStatus;
 use crate::folders::restore::FileVersion;
-use crate::folders::safety::{Backup, Safety};
+use crate::folders::safety::Backup;
 use crate::folders::status::{MemberStatus, Presence};
 use crate::folders::ticket::FolderTicket;
 use crate::folders::{FolderId, FolderKey, FolderRow};
@@ -399,16 +399,11 @@ pub fn relays() -> Relays {
 pub fn folder() -> ShownFolder {
     let ticket = folder_ticket();
     let bob = MemberStatus {
-        id: id(2),
         presence: Presence::Online,
         writer: true,
         last_contact_ms: Some(1_800_000_000_000),
         backlog: Some(0),
-        failing: 0,
-        differing: 0,
-        partial: false,
-        legacy: false,
-        replica: None,
+        ..MemberStatus::unknown(id(2))
     };
     let row = FolderRow {
         scanned: true,
@@ -416,7 +411,7 @@ pub fn folder() -> ShownFolder {
         totals: Totals { files: 1_204, bytes: 310 << 20, conflicts: 1 },
         with: vec![id(2)],
         members: vec![bob],
-        safety: Safety { copies: 2, ..Safety::default() },
+        now_ms: 1_800_000_000_000,
         ..FolderRow::unread(ticket.key.id(), false)
     };
     ShownFolder {
@@ -539,7 +534,7 @@ pub fn add_replica(shown: &mut ShownFolder) {
         troubles: Vec::new(),
     });
     let since_ms = 1_800_000_000_000;
-    shown.row.safety.copies += 1;
+
     shown.row.safety.backups.push(Backup {
         replica: id(3),
         confirmed_ms: Some(since_ms),

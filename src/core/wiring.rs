@@ -7,7 +7,9 @@ use crate::mail::event as courier;
 use crate::members;
 use crate::mesh::access::Access;
 use crate::mesh::query::QueryEvent;
-use crate::mesh::record::{DELTAS, FOLDERS, HISTORY, MEMBERS, REMOVALS, REPLICAS, Record, SHARING};
+use crate::mesh::record::{
+    COPIES, DELTAS, FOLDERS, HISTORY, MEMBERS, REMOVALS, REPLICAS, Record, SHARING,
+};
 use crate::mesh::{NodeId, failure_detector, peers, topology};
 use crate::pieces::event as exchange;
 use crate::streams::forwarder;
@@ -126,6 +128,7 @@ fn folders_link_up(peer: NodeId, card: &Record, relayed: bool) -> Signal {
         deltas: speaks(DELTAS),
         removals: speaks(REMOVALS),
         replicas: speaks(REPLICAS),
+        copies: speaks(COPIES),
         relayed,
     })
 }

@@ -1,6 +1,6 @@
 //! A folder says what is not safe: changes without a second copy, unreadable files, open offers.
 
-use crate::folders::machine::{column, running, share, sharing, stopped};
+use crate::folders::machine::{column, noise, running, share, sharing, stopped};
 
 #[test]
 #[ignore = "full: slow"]
@@ -52,4 +52,54 @@ fn a_wait_names_the_open_offers() {
     });
     let waited = desk.folder_json(&["wait", "notes"]);
     assert_eq!(waited["folders"][0]["warnings"][0], "offered to lap, but not accepted yet");
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_signal_sends_the_last_save_and_a_stop_names_what_is_left() {
+    let [mut laptop, mut desk] = sharing(["laptop", "desk"]);
+    let is_paced = (0..12).any(|save| {
+        laptop.write_atomically("books.db", [noise(1, 4 << 20), vec![save]].concat());
+        let status = laptop.until("the save is sent or waits", |status| {
+            status["busy"][0] == "books.db" || laptop.files() == desk.files()
+        });
+        status["busy"][0] == "books.db"
+    });
+    assert!(is_paced);
+    desk.until("it knows of the save", |status| status["received"]["state"] == "incomplete");
+    laptop.stop();
+    assert!(desk.files() == laptop.files() || laptop.log().contains("notes: "), "{}", laptop.log());
+
+    laptop.start();
+    laptop.wait_for(&[&desk]);
+    desk.stop();
+    laptop.write("thesis", "one");
+    laptop.until("it is only here", |status| status["safety"]["only_here"] == 1);
+    let done = laptop.node().ask(&["stop"]);
+    assert!(done.stderr.contains("confirmed 1 change, such as thesis"), "{done:?}");
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn leaving_says_that_the_members_lose_files_and_a_rejoin_gets_them_from_a_read_only_copy() {
+    let [laptop, nas] = running(["laptop", "nas"]);
+    laptop.fill("photos", 3);
+    laptop.add(&[]);
+    let ticket = laptop.folder(&["ticket", "notes"]);
+    nas.folder(&["join", laptop.folder(&["ticket", "notes", "--read-only"]).trim(), "notes"]);
+    laptop.wait_for(&[&nas]);
+    assert_eq!(laptop.try_folder(&["leave", "notes"]).stderr, "");
+
+    laptop.sh("rm -r notes");
+    laptop.folder(&["join", ticket.trim(), "notes"]);
+    laptop.until("it names the step", |status| status.to_string().contains("--from-read-only"));
+    assert!(laptop.folder(&["list"]).contains("incomplete"));
+    laptop.folder(&["restore", "notes", "--from-read-only"]);
+    laptop.wait_for(&[&nas]);
+    assert_eq!((laptop.files().len(), laptop.files()), (3, nas.files()));
+
+    nas.folder(&["exclude", "notes/photos"]);
+    laptop.until("they are only here", |status| status["safety"]["only_here"] == 3);
+    let left = laptop.try_folder(&["leave", "notes"]);
+    assert!(left.stderr.contains("the last copy of 3 files"), "{left:?}");
 }

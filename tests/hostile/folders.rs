@@ -6,6 +6,7 @@ use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::sync::mpsc;
 
+use kith::folders::copies::{Statement, Summary};
 use kith::folders::entry::{Content, Entry, Kind};
 use kith::folders::frame::{Absence, ENTRIES_MAX, FolderFrame, Progress};
 use kith::folders::history::{Cursor, Fate, Listed, Page, Record};
@@ -128,6 +129,24 @@ impl Shared {
             differing: most,
             partial: true,
         };
+        let never = Some(u64::MAX);
+        let statement = Statement {
+            summary: Summary {
+                mark: u64::MAX,
+                changed_ms: never,
+                digest: never,
+                heard_ms: n,
+                ..Summary::default()
+            },
+            dropped_at: n,
+            flush: u64::MAX,
+            has_rest: true,
+            gaps: List::first_of(
+                [("z", ""), ("", "../é")]
+                    .map(|(start, end)| (Text::first_of(start), Text::first_of(end))),
+            ),
+            ..Statement::default()
+        };
         let content = Content { bytes: u64::MAX, hash: [1; 32] };
         let path = Text::first_of("diary");
         let cursor = Cursor::Past(Text::first_of("../.."), u64::MAX);
@@ -146,6 +165,7 @@ impl Shared {
             FolderFrame::Nope { request: n | 1 << 63, why: Reject::Busy },
             FolderFrame::Members { folder, members: List::default() },
             FolderFrame::Status { folder, status },
+            FolderFrame::Report { folder, status, statement: Box::new(statement) },
             FolderFrame::AskHistory { folder, query: n, path: Text::default(), cursor },
             FolderFrame::History { folder, query: n, now_ms: u64::MAX, page },
             FolderFrame::Gone { folder, why: Absence::Stopped },

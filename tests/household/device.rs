@@ -55,9 +55,13 @@ impl Device {
         command
     }
 
+    pub fn ask(&self, args: &[&str]) -> Done {
+        Done::of(self.command(args).output().expect("nsenter"))
+    }
+
     /// Runs a command that must succeed, and returns its output.
     pub fn tell(&self, args: &[&str]) -> String {
-        let done = Done::of(self.command(args).output().expect("nsenter"));
+        let done = self.ask(args);
         assert_eq!(done.code, Some(0), "{} {args:?}: {done:?}", self.dir.display());
         done.stdout
     }

@@ -10,17 +10,18 @@ use crate::household::device::FOLDER;
 use crate::household::house::House;
 use crate::household::model::{Fact, Who};
 use crate::household::network::Site;
-use crate::household::replica;
+use crate::household::{claims, replica};
 
 pub type Complaints = Vec<String>;
 type Check = fn(&House, Who) -> Complaints;
 
 /// What is checked once the devices are connected, with the names that `KITH_HOUSEHOLD_CHECKS` selects.
-pub const CHECKS: [(&str, Check); 5] = [
+pub const CHECKS: [(&str, Check); 6] = [
     ("devices", devices),
     ("messages", messages),
     ("receipts", receipts),
     ("files", files),
+    ("claims", claims::check),
     (replica::CHECK, replica::notes),
 ];
 

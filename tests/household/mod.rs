@@ -4,6 +4,7 @@
 //! `life` decides what happens, `model` derives what each device must know by then, and `judge` asks the daemons.
 //! CONTRIBUTING.md lists the environment variables.
 
+mod claims;
 mod device;
 mod health;
 mod house;

@@ -155,13 +155,18 @@ impl Folders {
             FolderAction::Confirm if known.receive_only || !known.key.writes() => {
                 caller.answer(Err(refused(Refusal::ReceiveOnly)))
             }
-            FolderAction::Confirm | FolderAction::Revert if !path.is_empty() => {
+            FolderAction::Confirm | FolderAction::Revert | FolderAction::TakeOrphans
+                if !path.is_empty() =>
+            {
                 caller.answer(Err(refused(
                     "this command applies to a whole folder; name the folder itself",
                 )));
             }
             FolderAction::Confirm => self.decide(folder, Command::Confirm, done, caller, ctx),
             FolderAction::Revert => self.decide(folder, Command::Revert, done, caller, ctx),
+            FolderAction::TakeOrphans => {
+                self.count(folder, Command::TakeOrphans, done, caller, ctx)
+            }
             FolderAction::Move(_) if !path.is_empty() => {
                 caller.answer(Err(refused("this command moves only a whole folder")))
             }

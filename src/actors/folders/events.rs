@@ -7,6 +7,7 @@ use std::mem::{Discriminant, discriminant};
 use actix::{ActorFutureExt, AsyncContext, Context, fut};
 
 use super::Folders;
+use crate::folders::copies::Reason;
 use crate::folders::event::{Apply, Event as CoreEvent};
 use crate::folders::index::FolderPath;
 use crate::folders::problem::FolderProblem;
@@ -164,7 +165,12 @@ impl Folders {
             let row = self.row_of(&stored, &rows);
             let folder = FolderRef { path: stored.root(), name: stored.name };
             let mut tracker = old.remove(&id).unwrap_or_default();
-            if let Some(changes) = tracker.take_synced(now, row.scanned && row.wanted == 0) {
+            // Only changes that are known to be missing hold the hook back.
+            let has_all = !row
+                .unreceived()
+                .iter()
+                .any(|one| matches!(one, Reason::Wanted(_) | Reason::Missing(..)));
+            if let Some(changes) = tracker.take_synced(now, row.scanned && has_all) {
                 hooks.emit(Event::folder_synced(&folder, changes.count, changes.paths));
             }
             let problems = row.problems(self.store.save_error());

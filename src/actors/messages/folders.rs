@@ -154,6 +154,8 @@ pub enum FolderAction {
     Confirm,
     /// Dismiss the alerts about mass changes.
     Dismiss,
+    /// Take the files that only read-only copies have. The answer comes before they arrive.
+    TakeOrphans,
     /// Discard held changes, or the local changes of a receive-only folder, and fetch the members' files. Local files
     /// go to the history. The answer comes when the downloads are queued.
     Revert,
@@ -201,6 +203,14 @@ pub struct FolderDone {
 #[derive(Message)]
 #[rtype(result = "Vec<ShownFolder>")]
 pub struct FoldersWanted;
+
+/// To the Folders actor: send the paced files, and save the state. The answer says what is left.
+#[derive(Message)]
+#[rtype(result = "Result<Vec<String>, Refused>")]
+pub struct FlushFolders {
+    /// How long the members are waited for.
+    pub within: std::time::Duration,
+}
 
 /// A folder, as people see it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -28,6 +28,10 @@ operations! {
     /// Alerts about mass changes end on all members, changes of removed devices are accepted, and `repaired` is cleared.
     dismiss_folder: post "/api/v1/folders/dismiss" (AskAboutFolder) -> FolderResult, patient;
         [tag = "files"] 200 "done", 409 "the request was refused";
+    /// Downloads the files that only read-only copies have, as after the loss of the last writer
+    restore_from_read_only: post "/api/v1/folders/restore-from-read-only" (AskAboutFolder) -> FolderResult, patient;
+        [tag = "files"] 200 "the downloads have begun", 409 "the request was refused";
+
     /// Moves a folder's directory, or uses the copy that is already at the new path
     move_folder: post "/api/v1/folders/move" (AskMoveFolder) -> FolderResult, patient;
         [tag = "files"] 200 "done", 409 "the request was refused";
@@ -116,7 +120,7 @@ pub struct FolderResult {
     pub name: String,
     /// The folder's directory.
     pub path: String,
-    /// Number of confirmed or reverted changes, or of purged versions.
+    /// Number of confirmed, reverted or restored changes, or of purged versions.
     pub count: u64,
     /// Size of the purged versions in bytes.
     pub bytes: u64,
@@ -155,6 +159,13 @@ async fn dismiss_folder(
     body: web::Json<AskAboutFolder>,
 ) -> Answer<FolderResult> {
     control(&context, "dismiss the alerts of", &body.folder, FolderAction::Dismiss).await
+}
+
+async fn restore_from_read_only(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskAboutFolder>,
+) -> Answer<FolderResult> {
+    control(&context, "restore", &body.folder, FolderAction::TakeOrphans).await
 }
 
 async fn move_folder(

@@ -184,9 +184,7 @@ fn copies(folder: &Folder, path: &str) -> Vec<FolderMember> {
         && folder.busy.is_empty()
         && folder.left_out.is_empty()
         && !private.any(|other| overlaps(other, path));
-    let complete = folder.members.iter().filter(|member| {
-        published && member.backlog == Some(0) && !member.partial && member.differing == 0
-    });
+    let complete = folder.members.iter().filter(|member| published && member.has_local_files);
     complete.map(|member| FolderMember { id: member.id, label: member.label.clone() }).collect()
 }
 

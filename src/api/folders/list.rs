@@ -2,9 +2,10 @@
 
 use actix_web::web;
 
+use super::copies::FolderCopy;
 use super::git::{diverged, stranded};
 use super::hosting::hosted;
-use super::notices::{notices, unanswered};
+use super::notices::{doubts, notices, unanswered};
 use super::offers::offers;
 use super::roster::OfferState;
 use super::shapes::{
@@ -19,6 +20,7 @@ use crate::api::common::failure::Failure;
 use crate::api::operation::operations;
 use crate::api::shapes::{HexId, same_variants};
 use crate::folders::FolderRow;
+use crate::folders::copies::Activity;
 use crate::folders::problem::with_reason;
 use crate::folders::safety::Safety;
 use crate::folders::status::{
@@ -47,12 +49,17 @@ async fn folders(context: web::Data<ApiContext>) -> Answer<Folders> {
 
 /// The current status of all folders.
 pub(in crate::api) async fn current(context: &ApiContext) -> Result<Vec<Folder>, Failure> {
+    let view = context.view();
+    Ok(shown(context).await?.into_iter().map(|shown| described(shown, &view)).collect())
+}
+
+/// The same, before it is put into words.
+pub(super) async fn shown(context: &ApiContext) -> Result<Vec<ShownFolder>, Failure> {
     let mut rows = ask("folders", &context.services.folders, FoldersWanted).await?;
     for shown in &mut rows {
         discount_copies(&mut shown.row, &context.facts.health.ledger());
     }
-    let view = context.view();
-    Ok(rows.into_iter().map(|shown| described(shown, &view)).collect())
+    Ok(rows)
 }
 
 /// A node with its label; the label is its short id if no other is known.
@@ -65,12 +72,16 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
     let problems = shown.problems();
     let open_offers = open_offers(&shown, view);
     let row = shown.row;
-    let is_halted = row.paused || row.stopped.is_some();
+    let activity = row.activity();
+    let received = FolderCopy::of(row.received(), row.now_ms, view);
+    let members = row.members.iter().map(|member| progress(member, &row, view)).collect();
+    let safety = FolderSafety::of(&row);
+    let doubts = doubts(&row, view);
     let waiting: Vec<String> = row.troubles.iter().map(with_reason).collect();
     let mut folder = Folder {
         name: shown.name,
         path: shown.path.display().to_string(),
-        state: state(&row),
+        state: activity.into(),
         receive_only: row.receive_only,
         files: row.totals.files,
         bytes: row.totals.bytes,
@@ -87,7 +98,7 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
         paused: row.paused,
         scanning: row.scanning || !row.scanned,
         stopped: row.stopped.as_ref().map(FolderStop::from),
-        members: row.members.iter().map(|member| progress(member, is_halted, view)).collect(),
+        members,
         local_changes: row.local.count as u64,
         local_paths: changes(row.local.paths),
         holds: row.holds.into_iter().map(FolderHold::from).collect(),
@@ -113,10 +124,12 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
             FolderRole::Excluded => Some(FolderAccess::Excluded),
         },
         notices: Vec::new(),
-        safety: Some(row.safety.into()),
+        safety: Some(safety),
+        received: Some(received),
         open_offers,
     };
     folder.notices = notices(&folder, &problems);
+    folder.notices.extend(doubts);
     folder.notices.extend(row.diverged.iter().filter_map(|copy| diverged(copy)));
     folder.notices.extend(row.stranded.iter().filter_map(|path| stranded(path)));
     if folder.members.is_empty() {
@@ -139,25 +152,9 @@ fn changes(paths: Vec<(String, Action)>) -> Vec<LocalChange> {
     paths.into_iter().map(|(path, action)| LocalChange { path, action: action.into() }).collect()
 }
 
-fn state(row: &FolderRow) -> FolderState {
-    if row.paused {
-        FolderState::Paused
-    } else if row.stopped.is_some() {
-        FolderState::Missing
-    } else if !row.holds.is_empty() {
-        FolderState::Held
-    } else if row.scanned && row.wanted > 0 {
-        FolderState::Syncing
-    } else if !row.scanned || row.scanning || !row.busy.is_empty() {
-        FolderState::Scanning
-    } else if row.with.is_empty() {
-        FolderState::Alone
-    } else {
-        FolderState::UpToDate
-    }
-}
-
-fn progress(member: &MemberStatus, is_halted: bool, view: &View) -> MemberProgress {
+fn progress(member: &MemberStatus, row: &FolderRow, view: &View) -> MemberProgress {
+    let is_halted = row.paused || row.stopped.is_some();
+    let copies = row.copies_of(member).into_iter();
     let is_online = view.node(&member.id).is_some_and(|node| node.state.is_online());
     let presence = match member.presence {
         // A paused or stopped folder hears from nobody, so only the graph knows who is reachable.
@@ -177,9 +174,13 @@ fn progress(member: &MemberStatus, is_halted: bool, view: &View) -> MemberProgre
         partial: member.partial,
         legacy: member.legacy,
         replica: member.replica.as_ref().map(Into::into),
+        copy: Some(FolderCopy::of(row.copy_on(member), row.now_ms, view)),
+        has_local_files: row.is_confirmed_by(member),
+        copied_to: Some(copies.map(|id| HexId(id.unwrap_or(view.me))).collect()),
     }
 }
 
+same_variants!(Activity => FolderState: Paused, Missing, Held, Syncing, Scanning, Alone, UpToDate);
 same_variants!(Presence => MemberPresence: Offline, Online, Paused, Stopped, Connecting);
 same_variants!(HoldReason => HoldCause: Replaced, Restored, Unmounted, MassChange, Damaged);
 
@@ -195,11 +196,11 @@ impl From<&Stop> for FolderStop {
 
 same_variants!(Action => PathAction: Added, Modified, Deleted);
 
-impl From<Safety> for FolderSafety {
-    fn from(safety: Safety) -> FolderSafety {
-        let Safety { copies, only_here, only_here_since_ms, only_here_paths, backups } = safety;
+impl FolderSafety {
+    fn of(row: &FolderRow) -> FolderSafety {
+        let Safety { only_here, only_here_since_ms, only_here_paths, backups } = row.safety.clone();
         FolderSafety {
-            copies,
+            copies: row.copies(),
             only_here,
             only_here_since_ms,
             only_here_paths,

@@ -4,6 +4,7 @@ pub(super) mod comparison;
 pub(super) mod conflicts;
 pub(super) mod content;
 pub(super) mod control;
+pub(super) mod copies;
 pub(super) mod discarding;
 pub(super) mod files;
 mod freeing;
@@ -31,6 +32,7 @@ pub use conflicts::{AskResolve, ConflictSides, Keep, Resolved};
 pub use control::{
     AskAboutFolder, AskFolderOptions, AskFolderPath, AskMoveFolder, AskRescan, FolderResult,
 };
+pub use copies::{CopyState, FolderCopy, FoldersFlushed};
 pub use discarding::{AskExclude, AskRevert, Excluded, Reverted};
 pub use files::{FolderEntry, FolderEntryKind, FolderFiles};
 pub use freeing::{Freed, KeptFile, SingleCopy};

@@ -16,7 +16,11 @@ use crate::folders::replica::status::ReplicaTrouble;
 use crate::folders::sharing::directory_name;
 use crate::folders::status::{HoldReason, Stop};
 
+use super::copies::CopyState;
+use crate::folders::FolderRow;
+use crate::folders::copies::Reason;
 use crate::health::Kind;
+use crate::mesh::view::View;
 use crate::text::program::{KITH, PROGRAM};
 use crate::text::{ITEMS_NAMED, first_few, in_shell, quantity};
 
@@ -73,6 +77,8 @@ pub enum NoticeKind {
     Uncopyable,
     /// Two devices have changed the same branch, tag or index of a git repository.
     Diverged,
+    /// A copy lacks files of another device, or that is unknown.
+    Incomplete,
     /// Clients use this kind for kinds that they do not know.
     #[serde(other)]
     Other,
@@ -184,6 +190,7 @@ impl Folder {
 
     /// Its state in words. The web UI uses the same ones; both are tested with `web/test/folder-states.json`.
     pub fn label(&self) -> &'static str {
+        let received = self.received.as_ref().map(|copy| copy.state).filter(|_| self.wanted == 0);
         match self.state {
             FolderState::Scanning => "scanning",
             FolderState::Paused => "paused",
@@ -192,6 +199,12 @@ impl Folder {
                 Some(FolderStop::Rules | FolderStop::Disk) => "stopped",
                 Some(FolderStop::RootMissing) | None => "missing",
             },
+            FolderState::Syncing | FolderState::Alone
+                if received == Some(CopyState::Incomplete) =>
+            {
+                "incomplete"
+            }
+            FolderState::Syncing if received == Some(CopyState::Unknown) => "unknown",
             FolderState::Syncing => "syncing",
             FolderState::UpToDate => "up to date",
             FolderState::Alone if self.restriction == Some(FolderAccess::Excluded) => "unshared",
@@ -260,6 +273,22 @@ pub(super) fn notices(folder: &Folder, problems: &[FolderProblem]) -> Vec<Folder
     all
 }
 
+/// What this device lacks, or cannot tell, and no backlog shows.
+pub(super) fn doubts(row: &FolderRow, view: &View) -> Vec<FolderNotice> {
+    let others = row.members.iter().filter_map(|member| row.copy_on(member).reason());
+    let others = others.filter(|one| match one {
+        Reason::Unvouched(..) => row.received().reason().is_none(),
+        one => matches!(one, Reason::Silent(_)),
+    });
+    let own = row.unreceived().into_iter().filter(|one| match one {
+        Reason::Wanted(_) | Reason::Scanning => false,
+        Reason::Orphans(..) => row.orphans().next().is_none(),
+        _ => true,
+    });
+    let texts = own.chain(others).map(|reason| reason.describe(&|id| view.name(&id)));
+    texts.map(|text| FolderNotice::info(NoticeKind::Incomplete, text, Vec::new())).collect()
+}
+
 /// What to try first, if no command of kith does it.
 fn advice(problem: &FolderProblem) -> Option<&'static str> {
     Some(match problem {
@@ -282,6 +311,9 @@ fn advice(problem: &FolderProblem) -> Option<&'static str> {
                 Denial::Disk(_) => Kind::ReplicaStorage.remedy(),
                 _ => return None,
             }
+        }
+        FolderProblem::Replica(_, ReplicaTrouble::Unvouched(..)) => {
+            "apply them unless that device was stolen; files that they replace go to the history"
         }
         FolderProblem::Stalled => "check its disk or network mount; syncing resumes by itself",
         FolderProblem::Uncopyable(_) => {
@@ -335,6 +367,12 @@ fn remedies(folder: &Folder, problem: &FolderProblem) -> (NoticeKind, Vec<Folder
             (NoticeKind::Failing, Vec::new())
         }
         FolderProblem::Unreadable(..) => (NoticeKind::Unreadable, Vec::new()),
+        FolderProblem::Orphans(_) => {
+            let command = format!("{KITH} folder restore {} --from-read-only", root(folder));
+            let take = fix(FixAction::Command, "get them, if you trust that device", command);
+            let dismiss = FolderFix { effect: "go on without them".into(), ..dismiss(folder) };
+            (NoticeKind::Incomplete, vec![take, dismiss])
+        }
         FolderProblem::Stalled => (NoticeKind::Stalled, Vec::new()),
         FolderProblem::Uncopyable(_) => (NoticeKind::Uncopyable, Vec::new()),
         FolderProblem::Replica(_, trouble) => {
@@ -353,15 +391,14 @@ fn replica_remedies(folder: &Folder, trouble: &ReplicaTrouble) -> Vec<FolderFix>
         ReplicaTrouble::Incident(_) | ReplicaTrouble::Removed => vec![clear(folder)],
         ReplicaTrouble::Unvouched(..) => vec![
             fix(
-                FixAction::DiscardRemoved,
-                "discard them",
-                format!("{KITH} folder verify {root} --removed discard"),
-            )
-            .destructive(),
-            fix(
                 FixAction::KeepRemoved,
                 "apply them",
                 format!("{KITH} folder verify {root} --removed keep"),
+            ),
+            fix(
+                FixAction::DiscardRemoved,
+                "drop them from the backup",
+                format!("{KITH} folder verify {root} --removed discard"),
             )
             .destructive(),
         ],
@@ -519,7 +556,7 @@ pub(super) fn lag(folder: &Folder, member: &MemberProgress) -> Option<String> {
     if member.differing > 0 {
         parts.push(format!("has {}", quantity(member.differing, "unpublished local change")));
     }
-    if member.partial {
+    if member.partial && !member.has_local_files {
         parts.push("ignores or excludes some paths, and has no current copy of them".into());
     }
     if parts.is_empty() {

@@ -1,11 +1,14 @@
-//! Decides whether a wait for a folder is over. PURE.
+//! Puts into words why a wait for a folder is not over. PURE.
 
 use super::notices::{lag, unanswered};
 use super::{Folder, FolderNotice, MemberPresence, MemberProgress, NoticeKind};
 use crate::api::shapes::HexId;
+use crate::folders::FolderRow;
+use crate::folders::copies::Reason;
+use crate::mesh::NodeId;
 use crate::store::folders::SKIPPED_MAX;
 use crate::text::program::KITH;
-use crate::text::{ITEMS_NAMED, first_few, quantity};
+use crate::text::{ITEMS_NAMED, first_few};
 
 /// Why a wait cannot succeed without the user.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -61,51 +64,49 @@ pub(super) fn check_running(folder: &Folder) -> Result<(), Obstacle> {
 }
 
 /// What is still missing; empty if the wait is over. An empty `chosen` stands for all members.
-pub(super) fn pending(folder: &Folder, chosen: &[HexId]) -> Result<Vec<String>, Obstacle> {
+pub(super) fn pending(
+    folder: &Folder,
+    row: &FolderRow,
+    chosen: &[HexId],
+) -> Result<Vec<String>, Obstacle> {
     check_running(folder)?;
-    let members = members(folder, chosen);
-    if members.is_empty() {
+    if members(folder, chosen).is_empty() {
         return Err(
             unanswered(folder).map_or(Obstacle::NoMembers, |open| Obstacle::Unanswered(open.text))
         );
     }
-    let mut pending = Vec::new();
-    if folder.scanning {
-        pending.push("local changes are still being scanned".into());
-    }
-    // A repair usually needs no user, so it is waited for.
-    let damaged = folder.notices.iter().filter(|notice| notice.kind == NoticeKind::Damaged);
-    pending.extend(damaged.map(|notice| notice.text.clone()));
-    if folder.wanted > 0 {
-        let failing = folder.waiting.first().map(|why| format!(" ({why})")).unwrap_or_default();
-        pending.push(format!("this device lacks {}{failing}", quantity(folder.wanted, "change")));
-    }
-    if folder.receive_only {
-        // This node only knows that it has everything while it hears from the members.
-        if chosen.is_empty()
-            && !members
+    let member = |id: NodeId| folder.members.iter().find(|member| member.id.0 == id);
+    let name = |id: NodeId| member(id).map_or_else(|| id.short(), |member| member.label.clone());
+    let describe = |reason: Reason| {
+        let details = match reason {
+            // A repair usually needs no user, so it is waited for.
+            Reason::Differs(None) => folder
+                .notices
                 .iter()
-                .any(|member| (member.writer || member.replica.is_some()) && is_heard(member))
-        {
-            pending.push("no member that can change the folder is connected".into());
-        }
-        let silent = members.iter().filter(|member| !chosen.is_empty() && !is_heard(member));
-        pending.extend(silent.map(|member| format!("{} is not syncing", member.label)));
-        return Ok(pending);
-    }
-    for member in members {
-        if member.legacy && member.backlog.is_none() {
-            return Err(Obstacle::Legacy(member.label.clone()));
-        }
-        if member.backlog != Some(0) {
-            let obstacle = member.replica.as_ref().and_then(|replica| replica.obstacle.as_ref());
-            let reason = obstacle.map_or(String::new(), |why| format!(": {why}"));
-            pending.extend(lag(folder, member).map(|lag| lag + &reason));
-        } else if !chosen.is_empty() {
-            pending.extend(unreached(member));
-        }
-    }
-    Ok(pending)
+                .find(|notice| notice.kind == NoticeKind::Damaged)
+                .map(|notice| notice.text.clone()),
+            Reason::Wanted(_) => {
+                folder.waiting.first().map(|why| format!("{} ({why})", reason.describe(&name)))
+            }
+            Reason::Unreported(id) if member(id).is_some_and(|member| member.legacy) => {
+                return Err(Obstacle::Legacy(name(id)));
+            }
+            Reason::Behind(id) | Reason::Unreported(id) => {
+                member(id).and_then(|member| Some(lag(folder, member)? + &obstacle(member)))
+            }
+            Reason::Uncompared(id) => {
+                member(id).map(|member| reason.describe(&name) + &obstacle(member))
+            }
+            _ => None,
+        };
+        Ok(details.unwrap_or_else(|| reason.describe(&name)))
+    };
+    row.pending(&Vec::from_iter(chosen.iter().map(|id| id.0))).into_iter().map(describe).collect()
+}
+
+fn obstacle(member: &MemberProgress) -> String {
+    let obstacle = member.replica.as_ref().and_then(|replica| replica.obstacle.as_ref());
+    obstacle.map_or(String::new(), |why| format!(": {why}"))
 }
 
 /// The differences that remain after a successful wait.
@@ -122,6 +123,7 @@ pub(super) fn warnings(folder: &Folder, chosen: &[HexId]) -> Vec<String> {
         NoticeKind::Withheld,
         NoticeKind::Excluded,
         NoticeKind::Replica,
+        NoticeKind::Incomplete,
     ];
     let notices = folder.notices.iter().filter(|notice| relevant.contains(&notice.kind));
     let mut warnings: Vec<String> = notices.map(|notice| notice.text.clone()).collect();
@@ -152,9 +154,4 @@ fn unreached(member: &MemberProgress) -> Option<String> {
 fn members<'a>(folder: &'a Folder, chosen: &[HexId]) -> Vec<&'a MemberProgress> {
     let all = folder.members.iter();
     all.filter(|member| chosen.is_empty() || chosen.contains(&member.id)).collect()
-}
-
-/// Whether a member is connected and has reported its state, if its version can.
-fn is_heard(member: &MemberProgress) -> bool {
-    member.presence == MemberPresence::Online && (member.backlog.is_some() || member.legacy)
 }

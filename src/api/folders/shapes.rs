@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::copies::FolderCopy;
 use super::hosting::HostedReplica;
 use super::notices::FolderNotice;
 use super::offers::FolderOffer;
@@ -68,9 +69,9 @@ pub enum FolderState {
     Scanning,
     /// The folder has stopped: `problem` says why.
     Missing,
-    /// Some changes from other nodes are not here yet.
+    /// Some changes from other nodes are not here yet, or may not be: see `received`.
     Syncing,
-    /// This node has all changes of the connected members.
+    /// This node has all changes that it has heard of.
     UpToDate,
     /// No member is connected.
     Alone,
@@ -202,6 +203,9 @@ pub struct Folder {
     /// What would be lost if this device died now. Older daemons do not report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub safety: Option<FolderSafety>,
+    /// Whether this device has all that it selects. Older daemons do not report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub received: Option<FolderCopy>,
     /// The names of the devices that have not accepted this device's offer of it yet.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub open_offers: Vec<String>,
@@ -213,9 +217,9 @@ pub struct Folder {
 pub struct FolderSafety {
     /// Number of copies that are known to be complete, this device and replicas included.
     pub copies: u32,
-    /// Number of changes made here that no other member or replica is known to have.
+    /// Number of files here that no other member or replica is known to have.
     pub only_here: u64,
-    /// When the oldest of them was made, Unix milliseconds.
+    /// Since when the first of them has had no other copy, Unix milliseconds.
     pub only_here_since_ms: Option<u64>,
     /// At most 100 of their paths. If there are more paths than changes, these are among them.
     pub only_here_paths: Vec<String>,
@@ -275,6 +279,15 @@ pub struct MemberProgress {
     /// Present if it is an encrypted replica.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replica: Option<ReplicaDetails>,
+    /// Whether it has the whole folder. Older daemons do not report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copy: Option<FolderCopy>,
+    /// Whether it has confirmed all files that are on this device.
+    #[serde(default)]
+    pub has_local_files: bool,
+    /// The devices that are known to have all of its files, this one included.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copied_to: Option<Vec<HexId>>,
 }
 
 impl MemberProgress {

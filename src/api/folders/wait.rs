@@ -1,5 +1,6 @@
 //! The route that waits until the changes of folders are on the disks of their members.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use actix_web::http::StatusCode;
@@ -8,8 +9,9 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::control::act;
+use super::list::{described, shown};
 use super::progress::{Obstacle, check_running, pending, warnings};
-use super::{Folder, FolderMember, current, find};
+use super::{Folder, FolderMember, find};
 use crate::actors::messages::FolderAction;
 use crate::api::common::answers::{Answer, answer};
 use crate::api::common::context::ApiContext;
@@ -18,6 +20,7 @@ use crate::api::common::local_path::expand_home;
 use crate::api::operation::operations;
 use crate::api::peers::commands::named;
 use crate::api::shapes::HexId;
+use crate::folders::FolderRow;
 use crate::text::program::KITH;
 
 /// Default timeout of a wait.
@@ -99,9 +102,10 @@ async fn wait_for_folders(
         members,
         grace_end: deadline.min(Instant::now() + JOIN_GRACE),
         scanned: Vec::new(),
+        rows: BTreeMap::new(),
     };
     loop {
-        let all = current(&context).await?;
+        let all = wait.current(&context).await?;
         let folders = wait.select(&all)?;
         let waited = wait.assess(&folders)?;
         let expired = Instant::now() >= deadline;
@@ -127,9 +131,17 @@ struct Wait<'a> {
     grace_end: Instant,
     /// Paths of the folders that were scanned for this wait.
     scanned: Vec<String>,
+    /// The last status of each folder, by its ticket.
+    rows: BTreeMap<String, FolderRow>,
 }
 
 impl Wait<'_> {
+    async fn current(&mut self, context: &ApiContext) -> Result<Vec<Folder>, Failure> {
+        let all = shown(context).await?;
+        self.rows = all.iter().map(|one| (one.ticket.to_string(), one.row.clone())).collect();
+        Ok(all.into_iter().map(|one| described(one, &context.view())).collect())
+    }
+
     /// The folders to wait for.
     fn select<'f>(&self, all: &'f [Folder]) -> Result<Vec<&'f Folder>, Failure> {
         if let Some(text) = self.folder {
@@ -186,16 +198,18 @@ impl Wait<'_> {
         let chosen: Vec<HexId> = self.members.iter().map(|who| who.id).collect();
         let mut results = Vec::new();
         for folder in folders {
-            let mut pending =
-                pending(folder, &chosen).map_err(|obstacle| (folder.name.clone(), obstacle))?;
+            let mut pending = pending(folder, &self.rows[&folder.ticket], &chosen)
+                .map_err(|obstacle| (folder.name.clone(), obstacle))?;
             if !self.scanned.contains(&folder.path) {
                 pending.push("the rescan has not finished".into());
             }
+            let mut warnings = warnings(folder, &chosen);
+            warnings.retain(|warning| !pending.contains(warning));
             results.push(FolderWait {
                 name: folder.name.clone(),
                 path: folder.path.clone(),
                 pending,
-                warnings: warnings(folder, &chosen),
+                warnings,
             });
         }
         let synced = results.iter().all(|result| result.pending.is_empty());
@@ -214,7 +228,7 @@ impl Wait<'_> {
             Ok(Ok(_)) => self.scanned.push(folder.path.clone()),
             Ok(Err(failure)) => {
                 // If the scan has stopped the folder, its status has the reason and the remedies.
-                let all = current(context).await?;
+                let all = self.current(context).await?;
                 self.assess(&self.select(&all)?)?;
                 return Err(failure);
             }

@@ -309,6 +309,7 @@ answers!(
         ..FolderDone::default()
     })
 );
+answers!(FlushFolders, |fake, m| format!("flush within {:?}", m.within), fake.result(Vec::new()));
 answers!(
     LeftoversWanted,
     |fake, m| format!("leftovers {}", m.root.display()),
@@ -455,6 +456,7 @@ pub fn services(fake: &Fake) -> Services {
         free_path: addr.clone().recipient(),
         folder_log: addr.clone().recipient(),
         leftovers: addr.clone().recipient(),
+        flush_folders: addr.clone().recipient(),
         config: addr.clone().recipient(),
         reload: addr.clone().recipient(),
         settings: addr.clone().recipient(),

@@ -241,6 +241,8 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/folders/rescan", json!({"folder": "notes"})),
         ("/api/v1/folders/confirm", json!({"folder": "notes"})),
         ("/api/v1/folders/dismiss", json!({"folder": "notes"})),
+        ("/api/v1/folders/restore-from-read-only", json!({"folder": "notes"})),
+        ("/api/v1/folders/flush", json!({})),
         ("/api/v1/folders/revert", json!({"folder": "notes"})),
         ("/api/v1/folders/purge", json!({"folder": "notes"})),
         ("/api/v1/folders/set", json!({"folder": "notes"})),

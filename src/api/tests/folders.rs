@@ -283,7 +283,7 @@ async fn an_exclusion_names_only_members_that_certainly_have_the_files() {
         (fill_disk, 1),
         (|shown| shown.row.members[0].backlog = Some(1), 0),
         (|shown| shown.row.members[0].backlog = None, 0),
-        (|shown| shown.row.members[0].partial = true, 0),
+        (|shown| shown.row.members[0].lacks_files = true, 0),
         (|shown| shown.row.members[0].differing = 1, 0),
         (|shown| shown.row.troubles.push(("a".into(), "it is open".into())), 0),
         (|shown| shown.withheld.push("a/private".into()), 0),

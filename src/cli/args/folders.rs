@@ -375,6 +375,9 @@ pub struct RestoreArgs {
     /// Undo what removed devices changed after their removal; without PATH, in all folders
     #[arg(long, conflicts_with_all = ["version", "at"])]
     pub removed: bool,
+    /// Get the files of the folder at PATH that only a read-only copy still has
+    #[arg(long, conflicts_with_all = ["removed", "version", "at", "to", "dry_run"])]
+    pub from_read_only: bool,
     /// Restore this version of a file, as numbered by folder versions
     #[arg(long, value_name = "N", conflicts_with = "at")]
     pub version: Option<u32>,

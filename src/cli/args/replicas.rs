@@ -45,7 +45,7 @@ pub struct VerifyArgs {
     #[arg(long, conflicts_with_all = ["removed", "json"])]
     pub give_up: bool,
     /// Do not ask for confirmation
-    #[arg(long, requires = "give_up")]
+    #[arg(long)]
     pub yes: bool,
 }
 

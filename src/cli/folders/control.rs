@@ -70,6 +70,17 @@ pub fn dismiss(client: &Client, one: &OneFolder) -> Result<(), CliError> {
     })
 }
 
+pub fn restore_from_read_only(client: &Client, folder: &str, json: bool) -> Result<(), CliError> {
+    let ask = about(&whole(client, folder)?);
+    act(client, &op::restore_from_read_only(&ask), json, |done| match done.count {
+        0 => format!("no read-only copy is known to have files that {} lacks", done.name),
+        count => format!(
+            "fetching {}; {KITH} folder wait shows when all are here",
+            quantity(count, "file")
+        ),
+    })
+}
+
 pub fn relocate(client: &Client, one: &OneFolder, dir: &Path) -> Result<(), CliError> {
     let folder = whole(client, &one.folder)?.key().to_owned();
     // The working directory may be in the folder, and move with it.

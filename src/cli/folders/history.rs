@@ -45,6 +45,13 @@ pub fn log(
 
 pub fn restore(client: &Client, args: &RestoreArgs) -> Result<(), CliError> {
     let has_found = match &args.path {
+        Some(path) if args.from_read_only => {
+            return super::control::restore_from_read_only(
+                client,
+                &path_or_name(client, path)?,
+                args.json,
+            );
+        }
         Some(path) => restore_path(client, path_or_name(client, path)?, "", args)?,
         None => restore_all(client, args)?,
     };

@@ -116,6 +116,9 @@ pub fn leave(client: &Client, folder: &str) -> Result<(), CliError> {
     let ask = AskLeaveFolder { folder: found.key().to_owned() };
     let left = client.call(&op::leave_folder(&ask))?;
     print(&format!("left the folder; its files stay in {}\n", sentence(&left.path)))?;
+    if let Some(cost) = super::last_copies::cost_of_leaving(&found) {
+        print_note(&format!("warning: {cost}"));
+    }
     for replica in found.replicas() {
         print_note(&format!(
             "their backup on the encrypted replica {} has ended; it keeps what it has, so keep its recovery code",

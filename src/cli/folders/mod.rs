@@ -4,6 +4,7 @@ mod browsing;
 mod conflicts;
 mod control;
 mod history;
+pub mod last_copies;
 mod membership;
 mod naming;
 mod recover;

@@ -6,8 +6,8 @@ use super::naming::{absolute, lookup, whole};
 use super::sharing::new_code;
 use super::{call_and_print, parse_time};
 use crate::api::folders::{
-    AskHostedPolicy, AskLeaveHosted, AskPurgeHosted, AskReplicas, Folder, Folders, HostedReplica,
-    MemberProgress, NoticeKind, ReplicaAction, ReplicaResult, ReplicaResults,
+    AskHostedPolicy, AskLeaveHosted, AskPurgeHosted, AskReplicas, FixAction, Folder, Folders,
+    HostedReplica, MemberProgress, NoticeKind, ReplicaAction, ReplicaResult, ReplicaResults,
 };
 use crate::api::op;
 use crate::cli::args::{FolderOptions, OneFolder, RemovedChanges, ReplicaArgs, VerifyArgs};
@@ -32,6 +32,9 @@ pub fn verify(client: &Client, args: &VerifyArgs) -> Result<(), CliError> {
         None if args.all => ReplicaAction::VerifyAll,
         None => ReplicaAction::Verify,
     };
+    if action == ReplicaAction::DiscardRemoved {
+        confirm_discard(&whole(client, &args.replicas.one.folder)?, args.yes)?;
+    }
     let done = act(client, &args.replicas, action)?;
     if !args.give_up {
         return verdict(&done, action);
@@ -44,6 +47,21 @@ pub fn verify(client: &Client, args: &VerifyArgs) -> Result<(), CliError> {
         let only = ReplicaArgs { on: Some(replica.id.0.to_string()), ..args.replicas.clone() };
         control(client, &only, ReplicaAction::GiveUp)
     }))
+}
+
+/// Shows what a discard drops. A terminal is asked, and a script goes on.
+fn confirm_discard(folder: &Folder, yes: bool) -> Result<(), CliError> {
+    let notices = folder
+        .notices
+        .iter()
+        .filter(|notice| notice.fixes.iter().any(|fix| fix.action == FixAction::DiscardRemoved));
+    let changes: String = notices.map(|notice| sentence(&notice.text) + "\n").collect();
+    if changes.is_empty() {
+        return Ok(());
+    }
+    let cost = "Discarding drops them from the backup. They may have no other copy, and stay in \
+                its history only until --keep ends it.";
+    prompt::warn_unless_unattended(&format!("{changes}{cost}"), yes)
 }
 
 /// None if a verification has found nothing to give up.

@@ -8,7 +8,7 @@ use crate::api::op;
 use crate::cli::args::{Flags, RemoveArgs};
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
-use crate::cli::folders::{after_removal, parse_time};
+use crate::cli::folders::{after_removal, last_copies, parse_time};
 use crate::cli::queries::pretty;
 use crate::cli::terminal_style::{print, print_aside};
 use crate::cli::time_zone::local_zone;
@@ -38,9 +38,10 @@ fn remove_one(
     args: &RemoveArgs,
     mut ask: AskRemoveMember,
 ) -> Result<(), CliError> {
+    let dry_run = AskRemoveMember { dry_run: true, ..ask.clone() };
+    let plan = client.call(&op::remove_member(&dry_run))?;
+    last_copies::before_removal(client, &[plan.id]);
     if !args.yes {
-        let dry_run = AskRemoveMember { dry_run: true, ..ask.clone() };
-        let plan = client.call(&op::remove_member(&dry_run))?;
         prompt::confirm(
             false,
             &table::removal_plan(&plan),
@@ -67,6 +68,7 @@ fn remove_several(
     // The first removal revokes all invitations.
     plans.iter_mut().skip(1).for_each(|plan| plan.revoked_invitations = 0);
     let shown: String = plans.iter().map(table::removal_plan).collect();
+    last_copies::before_removal(client, &Vec::from_iter(plans.iter().map(|plan| plan.id)));
     prompt::confirm(args.yes, &shown, &format!("Remove {}?", names.join(", ")))?;
     let mut removed = Vec::new();
     let mut failures = Vec::new();

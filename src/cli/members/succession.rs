@@ -154,7 +154,7 @@ pub fn check_handover(client: &Client, devices: &[String]) -> Result<(), CliErro
 pub fn unfinished_handover(client: &Client, successor: &Member) -> Result<String, CliError> {
     let has_arrived = |folder: &Folder| {
         let mut members = folder.members.iter();
-        members.any(|member| member.id == successor.id && member.backlog == Some(0))
+        members.any(|member| member.id == successor.id && member.has_local_files)
     };
     let folders = client.call(&op::folders())?.folders;
     let open = folders.iter().filter(|folder| !has_arrived(folder));

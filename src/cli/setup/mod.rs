@@ -28,6 +28,7 @@ use super::own_node::OwnNode;
 use super::terminal_style::print;
 use super::{daemon, ssh};
 use crate::api::op;
+use crate::cli::folders::last_copies::before_stop;
 use crate::os::inspect::SystemdUnit;
 use crate::os::service::TRAITS;
 use crate::store::log_file::LOG_FILE;
@@ -42,8 +43,15 @@ pub fn is_set_up(flags: &Flags) -> bool {
 pub fn stop(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
     ssh::confirm_stop(flags, args.yes)?;
+    before_stop(&client);
     client.stop(&op::stop())?;
     print("stopped\n")
+}
+
+fn send_last_saves(flags: &Flags) {
+    if let Ok(running) = daemon::find(flags) {
+        before_stop(&Client::to(running));
+    }
 }
 
 /// Stops the node, and keeps it from starting at boot.
@@ -51,6 +59,7 @@ pub fn down(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
     let node = user_node(flags)?;
     ssh::confirm_stop(&node.flags, args.yes)?;
     let runner = Runner::of(&node)?;
+    send_last_saves(&node.flags);
     let state = if runner.disable()? { "stopped" } else { "not running" };
     let boot = if runner.has_unit() || !TRAITS.has_cron {
         format!("it will not start at {}", TRAITS.starts_at)
@@ -66,6 +75,7 @@ pub fn uninstall(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
     ssh::confirm_stop(&node.flags, args.yes)?;
     super::members::last_admin::confirm_stored(&node, args.yes)?;
     let runner = Runner::of(&node)?;
+    send_last_saves(&node.flags);
     let mut text =
         String::from(if runner.disable()? { "stopped kith\n" } else { "kith is not running\n" });
     if let Some(unit) = runner.remove()? {

@@ -87,6 +87,15 @@ pub fn folder_details(
     for (word, line) in folder.safety.iter().flat_map(|safety| safety_lines(safety, now_ms)) {
         table.pair(word, line);
     }
+    for member in &folder.members {
+        let as_of_ms = member.copy.as_ref().and_then(|copy| copy.as_of_ms);
+        if let Some(ms) = as_of_ms.filter(|_| member.presence != MemberPresence::Online) {
+            table.pair(
+                "complete",
+                format!("on {}, as of {} ago", escape(&member.label), ago(ms, now_ms)),
+            );
+        }
+    }
     replica_lines(folder, now_ms).for_each(|line| table.pair("replica", line));
     let history = &folder.history;
     let versions = quantity(history.versions, "version");
@@ -284,7 +293,9 @@ pub fn folder(folder: &Folder) -> String {
 
 fn state(folder: &Folder, for_terminal: bool) -> String {
     match folder.label() {
-        _ if folder.state == FolderState::Syncing => format!("{} to sync", folder.wanted),
+        _ if folder.state == FolderState::Syncing && folder.wanted > 0 => {
+            format!("{} to sync", folder.wanted)
+        }
         // Scripts match the released words.
         Folder::NOT_SHARED | Folder::NOT_CONNECTED if !for_terminal => "no other linked".into(),
         label => label.into(),
@@ -450,7 +461,7 @@ mod tests {
         MEMBER  ID        STATE    ACCESS      BACKLOG  LAST CONTACT
         bob     22222222  offline  read-write        4  10 min ago
 
-        copies        2 known to be complete
+        copies        0 known to be complete
         history       0 versions, 0 B
         options       confirm-deletes false, history-max auto, gitignore false, ignore-litter false
         deleted here  a\u{1b}

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::frame::Progress;
 use super::index::FolderPath;
+use super::member::Stamps;
 use crate::backoff;
 use crate::mesh::record::HISTORY;
 use crate::mesh::view::{NodeState, View};
@@ -77,8 +78,8 @@ pub(super) struct Contact {
     pub sighting: Option<Sighting>,
     /// The member's last report.
     pub progress: Progress,
-    /// Number of unpublished changes, and whether paths are excluded, as last reported to the member.
-    pub reported: (u32, bool),
+    /// What the member was last told.
+    pub told: Stamps,
     /// Number of changes that the member had yet to deliver when the link closed.
     pub owed: usize,
     /// Number of those that could not be applied. It counts only while `troubles` has any.
@@ -110,7 +111,7 @@ impl Contact {
             standing: Standing::Unknown,
             sighting,
             progress: Progress::default(),
-            reported: (0, false),
+            told: Stamps::default(),
             owed: 0,
             failing: 0,
             unfitting: 0,

@@ -67,6 +67,8 @@ pub enum Command {
     Revert,
     /// Dismiss the alerts about mass changes and repairs, and accept what removed nodes have changed.
     Dismiss,
+    /// Take the files that only read-only copies have.
+    TakeOrphans,
     /// List the versions at and below a path.
     Versions(FolderPath),
     /// Restore versions at and below a path.
@@ -195,6 +197,8 @@ pub enum Event {
         removals: bool,
         /// Whether it can be an encrypted replica.
         replicas: bool,
+        /// Whether it understands [`FolderFrame::Report`].
+        copies: bool,
         /// Whether a relay carries the link.
         relayed: bool,
     },
@@ -272,6 +276,8 @@ pub enum Event {
     Close(FolderId),
     /// The folder stops until it is opened again.
     Pause(FolderId),
+    /// The daemon is about to stop: send the paced files, and save the state.
+    Flush,
     /// The option that holds mass changes was set.
     ConfirmDeletes {
         /// The folder.

@@ -14,6 +14,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::browsing::{Question, Reply};
+use super::copies::Statement;
 use super::entry::{Content, Entry};
 use super::history::{Cursor, Page};
 use super::index::BUCKETS;
@@ -255,6 +256,16 @@ pub enum FolderFrame {
         /// Its size.
         size: FolderSize,
     },
+    /// Replaces `Status` between peers whose cards say [`COPIES`](crate::mesh::record::COPIES). It
+    /// goes ahead of the entries that it counts as unsent.
+    Report {
+        /// The folder.
+        folder: FolderId,
+        /// The progress.
+        status: Progress,
+        /// Who has which files.
+        statement: Box<Statement>,
+    },
 }
 
 impl FolderFrame {
@@ -268,6 +279,7 @@ impl FolderFrame {
             | FolderFrame::Taken { folder, .. }
             | FolderFrame::Members { folder, .. }
             | FolderFrame::Status { folder, .. }
+            | FolderFrame::Report { folder, .. }
             | FolderFrame::Gone { folder, .. }
             | FolderFrame::AskHistory { folder, .. }
             | FolderFrame::History { folder, .. }

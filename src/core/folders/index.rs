@@ -113,9 +113,17 @@ struct Summary {
     bucket: u16,
     /// When the entry is sent; none if it is not shared.
     priority: Option<Priority>,
-    /// Whether anything is at the path on this disk.
-    live: bool,
+    on_disk: OnDisk,
     tombstone: bool,
+}
+
+/// What is at a path on this disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum OnDisk {
+    Nothing,
+    /// A file or link, as it was published.
+    File,
+    Other,
 }
 
 impl Summary {
@@ -123,7 +131,11 @@ impl Summary {
         Summary {
             bucket: u16::try_from(bucket(path)).expect("a small number"),
             priority: row.is_shared().then(|| Priority::of(path, &row.entry.kind)),
-            live: row.kind().is_live(),
+            on_disk: match row.kind() {
+                Kind::Deleted => OnDisk::Nothing,
+                kind if kind.has_content() && row.stray.is_none() => OnDisk::File,
+                _ => OnDisk::Other,
+            },
             tombstone: row.is_tombstone(),
         }
     }
@@ -147,6 +159,8 @@ pub struct Index {
     /// The [`Summary`] and the row of each path.
     rows: PackedMap,
     digests: Vec<u64>,
+    /// Their sum.
+    digest: u64,
     /// Number of shared rows in each bucket, by priority.
     shared: Vec<[usize; Priority::ALL.len()]>,
     totals: Totals,
@@ -154,6 +168,8 @@ pub struct Index {
     strays: BTreeSet<FolderPath>,
     /// Number of files and links among them.
     stray_files: usize,
+    /// Number of those at which a published file should be.
+    replaced_files: usize,
     /// The conflict copies of git's references and indexes.
     diverged: BTreeSet<FolderPath>,
     tombstones: usize,
@@ -164,10 +180,12 @@ impl Default for Index {
         Index {
             rows: PackedMap::default(),
             digests: vec![0; BUCKETS],
+            digest: 0,
             shared: vec![Default::default(); BUCKETS],
             totals: Totals::default(),
             strays: BTreeSet::new(),
             stray_files: 0,
+            replaced_files: 0,
             diverged: BTreeSet::new(),
             tombstones: 0,
         }
@@ -207,7 +225,7 @@ impl Index {
             self.uncount(&path, &decode(&old));
         }
         let bucket = bucket(&path);
-        self.digests[bucket] = self.digests[bucket].wrapping_add(digest_of(&path, &row.entry));
+        self.add_digest(bucket, digest_of(&path, &row.entry));
         self.shared[bucket][Priority::of(&path, &row.entry.kind) as usize] +=
             usize::from(row.is_shared());
         self.totals.count(&path, row.kind(), u64::wrapping_add);
@@ -217,6 +235,7 @@ impl Index {
         self.tombstones += usize::from(row.is_tombstone());
         if row.stray.is_some() {
             self.stray_files += usize::from(row.kind().has_content());
+            self.replaced_files += usize::from(row.entry.kind.has_content());
             self.strays.insert(path);
         }
     }
@@ -228,9 +247,14 @@ impl Index {
         }
     }
 
+    fn add_digest(&mut self, bucket: usize, digest: u64) {
+        self.digests[bucket] = self.digests[bucket].wrapping_add(digest);
+        self.digest = self.digest.wrapping_add(digest);
+    }
+
     fn uncount(&mut self, path: &str, old: &Row) {
         let bucket = bucket(path);
-        self.digests[bucket] = self.digests[bucket].wrapping_sub(digest_of(path, &old.entry));
+        self.add_digest(bucket, digest_of(path, &old.entry).wrapping_neg());
         self.shared[bucket][Priority::of(path, &old.entry.kind) as usize] -=
             usize::from(old.is_shared());
         self.totals.count(path, old.kind(), u64::wrapping_sub);
@@ -238,6 +262,7 @@ impl Index {
         self.tombstones -= usize::from(old.is_tombstone());
         if old.stray.is_some() {
             self.stray_files -= usize::from(old.kind().has_content());
+            self.replaced_files -= usize::from(old.entry.kind.has_content());
             self.strays.remove(path);
         }
     }
@@ -245,6 +270,11 @@ impl Index {
     /// The paths with unpublished local changes.
     pub fn strays(&self) -> &BTreeSet<FolderPath> {
         &self.strays
+    }
+
+    /// Number of those at which a published file should be.
+    pub(super) fn replaced_files(&self) -> usize {
+        self.replaced_files
     }
 
     /// Number of those at which this disk has a file or link.
@@ -272,6 +302,14 @@ impl Index {
         self.rows.starting_with(prefix).map(unpack)
     }
 
+    /// The published files on this disk from one path up to, but without, another.
+    pub(super) fn files_between<'a>(
+        &'a self,
+        (start, end): (&'a str, &'a str),
+    ) -> impl Iterator<Item = Item<'a>> {
+        self.rows.between(start, end).filter(|item| Summary::read(item).on_disk == OnDisk::File)
+    }
+
     /// One hash for each bucket. Two members with the same entries have the same hashes.
     pub fn digests(&self) -> &[u64] {
         &self.digests
@@ -279,7 +317,7 @@ impl Index {
 
     /// One hash of all shared entries.
     pub fn digest(&self) -> u64 {
-        self.digests.iter().fold(0, |sum, digest| sum.wrapping_add(*digest))
+        self.digest
     }
 
     /// The paths of the shared rows with this priority in the buckets for which `wanted` is true, from `first` on.
@@ -310,7 +348,9 @@ impl Index {
 
     /// Whether there is anything below this path.
     pub fn has_below(&self, path: &str) -> bool {
-        self.rows.starting_with(&format!("{path}/")).any(|item| Summary::read(&item).live)
+        self.rows
+            .starting_with(&format!("{path}/"))
+            .any(|item| Summary::read(&item).on_disk != OnDisk::Nothing)
     }
 
     /// Number and size of the files on this disk.
@@ -365,7 +405,7 @@ pub(super) fn bucket(path: &str) -> usize {
 }
 
 /// What an entry adds to the digest of its bucket. Entries that only this member knows add nothing.
-fn digest_of(path: &str, entry: &Entry) -> u64 {
+pub(super) fn digest_of(path: &str, entry: &Entry) -> u64 {
     if entry.version.authors() == 0 {
         return 0;
     }

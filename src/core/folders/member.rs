@@ -1,17 +1,21 @@
 //! The conversation with one connected member: digests, entries a few messages at a time, and progress reports.
 
+mod receipt;
+
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+pub(super) use self::receipt::{Receipt, Untaken};
+use super::copies::Statement;
 use super::entry::{Entry, Kind};
 use super::event::Effect;
 use super::filter::is_rules_file;
 use super::frame::{ENTRIES_MAX, FolderFrame, Progress};
 use super::index::{FolderPath, Index};
 use super::key::FolderId;
-use super::outbox::Outbox;
+use super::outbox::{FRESH_MAX, Outbox};
 use crate::mesh::{NodeId, Time};
 use crate::wire::bounded::{List, Text};
 
@@ -67,12 +71,42 @@ impl Priority {
 /// The paths in one message.
 type Batch = Vec<(Priority, FolderPath)>;
 
+/// Hashes that show whether a member must be told something new.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Stamps {
+    /// Of what it must learn at once.
+    pub urgent: u64,
+    /// Of what no entry would tell it about this device.
+    pub own: u64,
+    /// Of the whole statement.
+    pub notes: u64,
+}
+
+/// The numbers of requests to publish saves at once.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Flushes {
+    pub ours: u64,
+    pub theirs: u64,
+    /// The last of theirs that is fulfilled.
+    pub done: u64,
+}
+
+/// What a report has said.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Reported {
+    progress: Progress,
+    stamps: Stamps,
+    flushes: Flushes,
+}
+
 /// What a member is told about the folder as a whole.
 pub(super) struct Outlook<'a> {
     pub folder: FolderId,
     pub index: &'a Index,
     /// The counts of this node's progress.
     pub progress: Progress,
+    pub stamps: Stamps,
+    pub statement: &'a dyn Fn(&Member) -> Statement,
     /// Whether new ignore rules are on their way here. Until they are in force, only the rules are sent.
     pub awaits_rules: bool,
     /// Whether another folder is sending entries.
@@ -84,6 +118,10 @@ pub(super) struct Outlook<'a> {
 pub(super) struct Member {
     /// Whether the member understands the frames from [`FolderFrame::Status`] on.
     pub modern: bool,
+    /// Whether it sends and understands [`FolderFrame::Report`].
+    pub makes_statements: bool,
+    pub receipt: Receipt,
+    pub flushes: Flushes,
     /// Whether the member says that it may change the folder, and nobody has vouched for it yet. Its entries are
     /// ignored meanwhile.
     pub unverified: bool,
@@ -130,14 +168,14 @@ pub(super) struct Member {
     /// The member's last report.
     pub progress: Option<Progress>,
     /// Our last report, and when it was sent.
-    reported: Option<(Progress, Time)>,
+    reported: Option<(Reported, Time)>,
+    /// Whether that is sent again with the next digest, because nothing shows if it was lost.
+    repeats_report: bool,
     report_at: Option<Time>,
     probe: u64,
     /// Whether entries were sent since the probe was changed.
     unprobed: bool,
     probe_at: Time,
-    /// A time at which all entries had been sent, until the member has confirmed them.
-    flushed_at: Option<Time>,
 }
 
 impl Member {
@@ -174,7 +212,10 @@ impl Member {
             probe: now.0,
             unprobed: true,
             probe_at: now,
-            flushed_at: None,
+            makes_statements: false,
+            receipt: Receipt::default(),
+            flushes: Flushes::default(),
+            repeats_report: false,
         }
     }
 
@@ -185,6 +226,7 @@ impl Member {
         }
         // It sends those again that it has not excluded since.
         self.contested.clear();
+        self.receipt = Receipt::default();
         self.rechecks = self.rechecks.wrapping_add(1);
         self.probe += 1;
         self.recheck_probe = self.probe;
@@ -250,7 +292,6 @@ impl Member {
         if self.progress.map_or(0, |last| last.rechecks) != progress.rechecks {
             self.answered.clear();
             self.compared = false;
-            self.flushed_at = None;
         }
         self.repeat_at = (!progress.compared).then(|| now.max(self.compared_at + REPORT_EVERY));
         // The link keeps its order, so the report accounts for every message that is taken.
@@ -259,13 +300,25 @@ impl Member {
         self.is_midway &= progress.unsent > 0 || !progress.compared;
     }
 
-    /// A time before which the report that has just come confirms all changes. In a busy folder
-    /// the backlog may never be zero, because the next change is always on its way.
-    pub fn take_confirmation(&mut self) -> Option<Time> {
-        let theirs = self.progress?;
-        let is_done = theirs.compared && theirs.wanted == 0 && theirs.unsent == 0;
-        let has_all = is_done && !theirs.partial && self.contested.is_empty();
-        self.flushed_at.take_if(|at| has_all && self.sent.iter().all(|(_, sent, _)| *sent > *at))
+    /// Whether the member's last report proves that it has sent all entries that this node lacks.
+    pub fn has_delivered(&self) -> bool {
+        !self.is_midway
+            && self.progress.is_some_and(|theirs| {
+                theirs.compared
+                    && theirs.unsent == 0
+                    && theirs.echo >= self.recheck_probe.max(self.met_at.0 + 1)
+            })
+    }
+
+    /// The paths that the report which has just come does not account for; none if they are many
+    /// or unknown. In a busy folder, the next change is always on its way.
+    pub fn unconfirmed(&self) -> Option<Vec<&FolderPath>> {
+        let is_known = self.compared
+            && self.has_delivered()
+            && self.outbox.len() == 0
+            && self.unsent() <= FRESH_MAX;
+        let sent = self.sent.iter().flat_map(|(_, _, paths)| paths).map(|(_, path)| path);
+        is_known.then(|| sent.chain(&self.contested).collect())
     }
 
     /// Whether the member has forgotten entries. It may then lack one that it has offered.
@@ -296,9 +349,9 @@ impl Member {
             && self.progress.is_some_and(|theirs| theirs.unsent == 0)
     }
 
-    /// The number of unpublished changes, and whether paths are excluded, in our last report.
-    pub fn reported_status(&self) -> (u32, bool) {
-        self.reported.map_or((0, false), |(ours, _)| (ours.differing, ours.partial))
+    /// The stamps of our last report.
+    pub fn told(&self) -> Stamps {
+        self.reported.map(|(ours, _)| ours.stamps).unwrap_or_default()
     }
 
     /// Whether the member has yet to say what this node lacks. One that never reports is not waited for; its backlog
@@ -343,6 +396,7 @@ impl Member {
     pub fn send(&mut self, peer: NodeId, outlook: &Outlook, now: Time, out: &mut Vec<Effect>) {
         let folder = outlook.folder;
         let mut send = |frame: FolderFrame| out.push(Effect::Send { peer, frame });
+        let repeats = self.compare_at <= now && std::mem::take(&mut self.repeats_report);
         if self.repeat_at.take_if(|at| *at <= now).is_some() || self.compare_at <= now {
             self.compare_at = now + COMPARE_EVERY;
             self.compared_at = now;
@@ -352,7 +406,6 @@ impl Member {
             });
         }
         if self.sent.front().is_some_and(|(_, at, _)| now.since(*at) >= LOST_AFTER) {
-            self.flushed_at = None;
             for (priority, path) in self.sent.drain(..).flat_map(|(_, _, paths)| paths) {
                 self.outbox.add(priority, path);
             }
@@ -362,11 +415,12 @@ impl Member {
         let rules_only = outlook.awaits_rules || self.quiet_until.is_some();
         let last = if rules_only { Priority::Rules } else { Priority::File };
         let window = if outlook.crowded { WINDOW / 2 } else { WINDOW };
+        let mut frames = Vec::new();
         while self.sent.len() < WINDOW + FRESH_WINDOW
             && self.pending < 2 * PENDING_MAX
             && let Some(frame) = self.next_entries(outlook, now, |outbox| outbox.next_fresh(last))
         {
-            send(frame);
+            frames.push(frame);
         }
         while !rules_only
             && self.sent.len() < window
@@ -374,14 +428,20 @@ impl Member {
             && let Some(frame) =
                 self.next_entries(outlook, now, |outbox| outbox.next_bulk(outlook.index))
         {
-            send(frame);
+            frames.push(frame);
         }
-        if self.flushed_at.is_none() && self.compared && self.outbox.len() == 0 {
-            self.flushed_at = Some(now);
+        let is_announcing =
+            self.makes_statements && !frames.is_empty() && self.told() != outlook.stamps;
+        match self.next_report(outlook, repeats || is_announcing, now) {
+            Some(status) if self.makes_statements => send(FolderFrame::Report {
+                folder,
+                status,
+                statement: Box::new((outlook.statement)(self)),
+            }),
+            Some(status) => frames.push(FolderFrame::Status { folder, status }),
+            None => {}
         }
-        if let Some(status) = self.next_report(outlook, now) {
-            send(FolderFrame::Status { folder, status });
-        }
+        frames.into_iter().for_each(send);
     }
 
     /// A message with the paths that `next` takes from the outbox.
@@ -416,7 +476,7 @@ impl Member {
         })
     }
 
-    fn next_report(&mut self, outlook: &Outlook, now: Time) -> Option<Progress> {
+    fn next_report(&mut self, outlook: &Outlook, is_due: bool, now: Time) -> Option<Progress> {
         if !self.modern {
             return None;
         }
@@ -444,17 +504,22 @@ impl Member {
                 .max((self.unverified || !self.refused.is_empty()).into()),
             ..outlook.progress
         };
+        let report = Reported { progress, stamps: outlook.stamps, flushes: self.flushes };
         self.report_at = None;
-        if let Some((last, at)) = self.reported {
-            if last == progress {
+        if let Some((last, at)) = self.reported.as_mut().filter(|_| !is_due) {
+            if !self.makes_statements {
+                *last = Reported { progress: last.progress, ..report };
+            }
+            if *last == report {
                 return None;
             }
-            if milestones(&last) == milestones(&progress) && now < at + REPORT_EVERY {
-                self.report_at = Some(at + REPORT_EVERY);
+            if last.milestones() == report.milestones() && now < *at + REPORT_EVERY {
+                self.report_at = Some(*at + REPORT_EVERY);
                 return None;
             }
         }
-        self.reported = Some((progress, now));
+        let last = self.reported.replace((report, now));
+        self.repeats_report = self.makes_statements && last.is_none_or(|(last, _)| last != report);
         Some(progress)
     }
 
@@ -469,9 +534,12 @@ impl Member {
     }
 }
 
-/// The parts of a report whose change the member must learn at once.
-fn milestones(progress: &Progress) -> impl Eq {
-    (progress.probe, progress.echo, progress.compared, progress.unsent == 0, progress.wanted == 0)
+impl Reported {
+    /// The parts whose change the member must learn at once.
+    fn milestones(self) -> impl Eq {
+        let Progress { probe, echo, compared, unsent, wanted, .. } = self.progress;
+        (probe, echo, compared, unsent == 0, wanted == 0, self.stamps.urgent, self.flushes)
+    }
 }
 
 /// About how many bytes an entry takes on the wire.

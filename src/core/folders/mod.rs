@@ -13,6 +13,7 @@ pub mod browsing;
 mod burst;
 mod conflict;
 mod contact;
+pub mod copies;
 pub mod delta;
 pub mod entry;
 pub mod event;
@@ -183,6 +184,11 @@ impl Folders {
         self.folders.values().map(|folder| folder.row(now, self.calendar.unix_ms(now))).collect()
     }
 
+    /// The folders with files that have changed recently, and whose next version may wait.
+    pub fn paced(&self, now: Time) -> Vec<FolderId> {
+        self.folders.iter().filter(|(_, folder)| folder.is_pacing(now)).map(|(id, _)| *id).collect()
+    }
+
     /// Whether parts of files are requested.
     pub fn is_requesting(&self) -> bool {
         self.requests.are_open()
@@ -271,6 +277,7 @@ impl Folders {
                 deltas,
                 removals,
                 replicas,
+                copies,
                 relayed,
             } => {
                 self.link_down(&peer, out);
@@ -281,8 +288,9 @@ impl Folders {
                     self.links.forget_failures(|_| self.direct.len() == 1);
                 }
                 if speaks {
-                    self.peers
-                        .insert(peer, Peer::new(history, sharing, deltas, removals, replicas));
+                    let named = BTreeSet::new();
+                    let link = Peer { history, sharing, deltas, removals, replicas, copies, named };
+                    self.peers.insert(peer, link);
                     if deltas {
                         self.requests.allow_bundles(Holder::Member(peer), true);
                     }
@@ -351,6 +359,7 @@ impl Folders {
             Event::Pause(id) => {
                 self.tell(id, out, |folder, turn| folder.halt(Absence::Paused, turn))
             }
+            Event::Flush => self.on_all(out, Folder::flush),
             Event::ConfirmDeletes { folder, on } => {
                 self.tell(folder, out, |folder, _| folder.confirm_deletes = on)
             }
@@ -532,7 +541,12 @@ impl Folders {
                 self.tell(folder, out, |folder, turn| folder.digest(&peer, &buckets, turn))
             }
             FolderFrame::Status { folder, status } => {
-                self.tell(folder, out, |folder, turn| folder.reported(&peer, status, turn))
+                self.tell(folder, out, |folder, turn| folder.reported(&peer, status, None, turn))
+            }
+            FolderFrame::Report { folder, status, statement } => {
+                self.tell(folder, out, |folder, turn| {
+                    folder.reported(&peer, status, Some(*statement), turn)
+                })
             }
             FolderFrame::Entries { folder, number, entries }
                 if self.shared_with(&peer, &folder).is_some() =>

@@ -171,6 +171,16 @@ impl Pacing {
         self.streaks.iter().filter(|(_, streak)| streak.waiting.is_some()).map(|(path, _)| path)
     }
 
+    /// Whether any file has changed recently.
+    pub fn is_active(&self) -> bool {
+        !self.streaks.is_empty()
+    }
+
+    /// When the file that has waited longest was last read.
+    pub fn waiting_since(&self) -> Option<Time> {
+        self.streaks.values().filter(|streak| streak.waiting.is_some()).map(|one| one.read_at).min()
+    }
+
     /// Takes the changes whose wait is over.
     pub fn take_due(&mut self, now: Time) -> Vec<(FolderPath, Notice)> {
         let mut due = Vec::new();

@@ -252,6 +252,17 @@ impl PackedMap {
         around.into_iter().chain(later.map(|(key, block)| Items { key, block, at: 0 })).flatten()
     }
 
+    /// The items from `start` up to, but without, `end`.
+    pub fn between<'a>(
+        &'a self,
+        start: &str,
+        end: &'a str,
+    ) -> impl Iterator<Item = Item<'a>> + use<'a> {
+        self.iter_from(start).take_while(move |item| {
+            (item.head, item.tail) < end.as_bytes().split_at(end.len().min(item.head.len()))
+        })
+    }
+
     /// The items whose paths begin with this text, in order.
     pub fn starting_with<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = Item<'a>> {
         self.iter_from(prefix).take_while(move |item| item.starts_with(prefix))

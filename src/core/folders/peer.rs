@@ -9,7 +9,7 @@ use crate::mesh::NodeId;
 pub(super) type Peers = BTreeMap<NodeId, Peer>;
 
 /// One of them.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Peer {
     /// Whether it understands progress reports and history queries.
     pub history: bool,
@@ -21,15 +21,13 @@ pub(super) struct Peer {
     pub removals: bool,
     /// Whether it can be an encrypted replica.
     pub replicas: bool,
+    /// Whether it makes and understands statements about copies.
+    pub copies: bool,
     /// The folder ids that it has sent in greetings on this link. Sending one of them back reveals nothing new.
-    named: BTreeSet<FolderId>,
+    pub named: BTreeSet<FolderId>,
 }
 
 impl Peer {
-    pub fn new(history: bool, sharing: bool, deltas: bool, removals: bool, replicas: bool) -> Peer {
-        Peer { history, sharing, deltas, removals, replicas, named: BTreeSet::new() }
-    }
-
     /// Notes that the peer knows a folder id.
     pub fn note_named(&mut self, folder: FolderId) {
         if self.named.len() < FOLDERS_MAX {

@@ -43,6 +43,8 @@ pub enum FolderProblem {
     Uncopyable(Vec<String>),
     /// The encrypted replica of this name needs attention.
     Replica(String, ReplicaTrouble),
+    /// This many files are only on a read-only copy.
+    Orphans(u64),
 }
 
 impl FolderRow {
@@ -85,6 +87,7 @@ impl FolderRow {
         if !self.uncopyable.is_empty() {
             all.push(FolderProblem::Uncopyable(self.uncopyable.clone()));
         }
+        all.extend(self.orphans().map(|(_, count)| count).max().map(FolderProblem::Orphans));
         let removed = self.removed_replicas.iter().cloned();
         all.extend(removed.map(|name| FolderProblem::Replica(name, ReplicaTrouble::Removed)));
         for replica in self.members.iter().filter_map(|member| member.replica.as_ref()) {
@@ -115,6 +118,7 @@ impl FolderProblem {
             FolderProblem::Failing(..) | FolderProblem::DiskFull(..) => "failing",
             FolderProblem::Unreadable(..) => "unreadable",
             FolderProblem::Stalled => "stalled",
+            FolderProblem::Orphans(_) => "read_only_copy",
             FolderProblem::Uncopyable(_) => "uncopyable",
             FolderProblem::Replica(_, trouble) if trouble.is_offer() => return None,
             FolderProblem::Replica(..) => "replica",
@@ -163,6 +167,7 @@ impl fmt::Display for FolderProblem {
                 write!(f, "its history in .kith/trash ({}) fills the disk", size(*bytes))
             }
             FolderProblem::Replica(name, trouble) => write!(f, "encrypted replica {name}: {trouble}"),
+            FolderProblem::Orphans(count) => write!(f, "this device lacks {} that only a read-only copy has", quantity(*count, "file")),
             FolderProblem::Unsaved(why) => write!(f, "its index cannot be saved: {why}"),
             FolderProblem::LimitReached => f.write_str(
                 "the path limit is reached, so new files are not synced; ignore some in .kithignore, or split the \

@@ -1,7 +1,5 @@
 //! What would be lost if this device died now. Times are Unix milliseconds.
 
-pub(super) mod unconfirmed;
-
 use serde::{Deserialize, Serialize};
 
 use crate::mesh::NodeId;
@@ -9,14 +7,11 @@ use crate::mesh::NodeId;
 /// How well a folder would survive the loss of this device.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Safety {
-    /// Number of copies that are known to be complete, this device and replicas included.
-    pub copies: u32,
-    /// Number of changes made here that no other member or replica is known to have.
+    /// Number of files here that no other member or replica is known to have, whoever wrote them.
     pub only_here: u64,
-    /// When the oldest of them was made.
+    /// Since when the first of them has had no other copy.
     pub only_here_since_ms: Option<u64>,
-    /// At most 100 of their paths. A member reports how many changes it lacks, but not which, so
-    /// there may be more paths than changes.
+    /// At most 100 of their paths. During a large transfer, there may be more paths than files.
     pub only_here_paths: Vec<String>,
     /// The encrypted replicas.
     pub backups: Vec<Backup>,
@@ -27,25 +22,35 @@ pub struct Safety {
 pub struct Backup {
     /// The replica.
     pub replica: NodeId,
-    /// The last time up to which it is confirmed to hold everything.
+    /// The last time up to which it is confirmed to hold the whole folder.
     pub confirmed_ms: Option<u64>,
-    /// That time, or else when the replica was first known.
+    /// When it last had all that was known to be published, or else when it was first known.
     pub since_ms: u64,
 }
 
-/// What the next run needs to work out a folder's [`Safety`].
+/// What version 0.5 has saved about a folder's [`Safety`]. It is only read.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SafetyMemo {
-    /// When it was saved, and the digest of the index then. After a crash, or a run of an older
-    /// version, the index has changes that the memo lacks.
-    pub(super) saved_ms: u64,
-    pub(super) digest: u64,
-    pub(super) unconfirmed: unconfirmed::Saved,
-    /// The member or replica that has confirmed changes last.
-    pub(super) witness: Option<NodeId>,
-    /// Since when the folder has files, but neither a member nor a replica.
-    pub(super) alone_since_ms: Option<u64>,
-    /// Since when it has unpublished edits.
+    saved_ms: u64,
+    digest: u64,
+    /// The first unconfirmed paths, each with its time.
+    named: Vec<(String, u64)>,
+    /// The number of the others, and the time of the oldest.
+    unnamed: Option<(u64, u64)>,
+    witness: Option<NodeId>,
+    alone_since_ms: Option<u64>,
     pub(super) edited_since_ms: Option<u64>,
     pub(super) backups: Vec<Backup>,
+}
+
+impl SafetyMemo {
+    /// Since when files were only on this device.
+    pub(super) fn exposed_ms(&self) -> Option<u64> {
+        let named = self.named.iter().map(|(_, ms)| *ms);
+        named.chain(self.unnamed.map(|(_, ms)| ms)).chain(self.alone_since_ms).min()
+    }
+
+    pub(super) fn confirmed_ms(&self, replica: &NodeId) -> Option<u64> {
+        self.backups.iter().find(|backup| backup.replica == *replica)?.confirmed_ms
+    }
 }

@@ -78,6 +78,10 @@ pub(super) struct Schedule {
     pub polling: Option<Polling>,
     pub setbacks: Setbacks,
     pub pacing: Pacing,
+    /// When a file last ended its wait.
+    resumed_at: Time,
+    /// The last result of [`Schedule::unread_since`].
+    unread_since: Option<Time>,
 }
 
 impl Schedule {
@@ -102,6 +106,8 @@ impl Schedule {
             polling: None,
             setbacks: Setbacks::default(),
             pacing: Pacing::new(Budget::MEMBERS),
+            resumed_at: Time(0),
+            unread_since: None,
         }
     }
 
@@ -234,6 +240,7 @@ impl Schedule {
     /// Scans a file whose wait is over.
     fn resume(&mut self, path: FolderPath, notice: Notice, now: Time) {
         self.paths.entry(path).or_insert(notice).verify |= notice.verify;
+        self.resumed_at = now;
         self.paths_at = Some(now);
     }
 
@@ -399,6 +406,27 @@ impl Schedule {
             || self.is_reading_paths()
             || !self.large.is_empty()
             || !self.moving.is_empty()
+    }
+
+    /// Whether the files whose wait is over have been read, unless they are written without a pause.
+    pub fn has_caught_up(&self, now: Time) -> bool {
+        let may_rest = !self.moving.is_empty() && now.since(self.resumed_at) < BUSY_AFTER;
+        self.pacing.next_due().is_none_or(|at| at > now)
+            && (!self.is_reading_paths() || self.paths_read_at > self.resumed_at)
+            && self.large.is_empty()
+            && !self.is_reading_large()
+            && !may_rest
+    }
+
+    /// If saves wait to be read for more than a moment, the time up to which all have been read.
+    pub fn unread_since(&mut self, now: Time) -> Option<Time> {
+        let moving = self.moving.values().map(|moving| moving.since);
+        let busy = moving.filter(|since| now.since(*since) >= BUSY_AFTER);
+        let large = (!self.large.is_empty() || self.is_reading_large()).then_some(now);
+        let earlier = self.unread_since.filter(|_| !self.has_caught_up(now));
+        self.unread_since =
+            busy.chain(self.pacing.waiting_since()).chain(large).chain(earlier).min();
+        self.unread_since
     }
 
     /// Files that have been changing for too long, or too often, to be published.

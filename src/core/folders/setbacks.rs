@@ -131,6 +131,15 @@ impl Setbacks {
         self.unreadable.0.values().any(|streak| streak.lasted < MOVES_AWAITED)
     }
 
+    /// Whether any path is unreadable, or cannot be copied.
+    pub fn are_lasting(&self) -> bool {
+        self.unreadable
+            .lasting(UNREADABLE_AFTER)
+            .chain(self.torn.lasting(UNCOPYABLE_AFTER))
+            .next()
+            .is_some()
+    }
+
     /// The first databases that cannot be copied.
     pub fn uncopyable(&self) -> Vec<String> {
         let all = self.torn.lasting(UNCOPYABLE_AFTER);

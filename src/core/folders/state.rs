@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::copies::CopiesMemo;
 use super::removal::RemovalRecord;
 use super::replica::status::ReplicaMemo;
 use super::safety::SafetyMemo;
@@ -49,7 +50,10 @@ pub struct FolderState {
     /// The encrypted replicas. They are saved separately, too.
     #[serde(skip)]
     pub replicas: BTreeMap<NodeId, ReplicaMemo>,
-    /// What is only on this device. It is saved separately, too.
+    /// Who has which files. It is saved separately, too.
+    #[serde(skip)]
+    pub copies: CopiesMemo,
+    /// What version 0.5 has saved in its place.
     #[serde(skip)]
     pub safety: SafetyMemo,
     /// What is needed to follow renamed directories. It is saved separately, too.

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::copies::{Observation, Unpublished};
 use super::entry::Kind;
 use super::index::Totals;
 use super::key::FolderId;
@@ -80,20 +81,17 @@ pub struct FolderRow {
     pub history: HistoryUsage,
     /// What the loss of this device would cost.
     pub safety: Safety,
+    /// What is on this disk, but not in the index.
+    pub unpublished: Unpublished,
+    /// Whether this device has joined, and has yet to finish with a holder that is not new.
+    pub is_new: bool,
+    /// Since when it is paused, Unix milliseconds.
+    pub paused_ms: Option<u64>,
+    /// The time of this status, Unix milliseconds; 0 until the index is read.
+    pub now_ms: u64,
 }
 
 impl FolderRow {
-    /// Whether a member has confirmed a complete copy. Nobody has what cannot be read here.
-    pub fn is_complete_on(&self, member: &MemberStatus) -> bool {
-        self.unreadable.is_none()
-            && self.uncopyable.is_empty()
-            && !self.limit_reached
-            && member.backlog == Some(0)
-            && !member.partial
-            && member.differing == 0
-            && member.presence != Presence::Stopped
-    }
-
     /// The status of a folder whose index has not been read yet.
     pub fn unread(folder: FolderId, receive_only: bool) -> FolderRow {
         FolderRow {
@@ -129,6 +127,10 @@ impl FolderRow {
             limit_reached: false,
             history: HistoryUsage::default(),
             safety: Safety::default(),
+            unpublished: Unpublished::default(),
+            is_new: false,
+            paused_ms: None,
+            now_ms: 0,
         }
     }
 }
@@ -196,6 +198,8 @@ impl Action {
 pub struct LocalChanges {
     /// Number of changed paths.
     pub count: usize,
+    /// How many of them replace or delete a published file.
+    pub replacing: usize,
     /// Some of them: the newest files first, then the deletions.
     pub paths: Vec<(String, Action)>,
 }
@@ -299,6 +303,33 @@ pub struct MemberStatus {
     pub legacy: bool,
     /// Present if it is an encrypted replica.
     pub replica: Option<ReplicaStatus>,
+    /// What it has, and how much of that is here.
+    pub observed: Observation,
+    /// Whether this device has files that it has not confirmed.
+    pub lacks_files: bool,
+    /// Whether its device reports that its disk is missing or failing. The core does not know it.
+    pub is_failing: bool,
+}
+
+impl MemberStatus {
+    /// A member of which nothing is known.
+    pub fn unknown(id: NodeId) -> MemberStatus {
+        MemberStatus {
+            id,
+            presence: Presence::Offline,
+            writer: false,
+            last_contact_ms: None,
+            backlog: None,
+            failing: 0,
+            differing: 0,
+            partial: false,
+            legacy: false,
+            replica: None,
+            observed: Observation::default(),
+            lacks_files: false,
+            is_failing: false,
+        }
+    }
 }
 
 /// One line of a folder's change log.

@@ -1,16 +1,16 @@
 //! A copy on a disk that is reported as missing or failing does not count.
 
 use super::{Key, Kind, Ledger};
-use crate::folders::FolderRow;
 use crate::folders::status::MemberStatus;
+use crate::folders::{FolderId, FolderRow};
 
 /// Corrects the safety of a folder, which rests on what its members have once confirmed.
 pub fn discount_copies(row: &mut FolderRow, ledger: &Ledger) {
     let mut lost = Vec::new();
-    for member in &row.members {
-        let Some(since_ms) = lost_since(row, member, ledger) else { continue };
+    for member in &mut row.members {
+        let Some(since_ms) = lost_since(row.folder, member, ledger) else { continue };
         lost.push(since_ms);
-        row.safety.copies = row.safety.copies.saturating_sub(row.is_complete_on(member).into());
+        member.is_failing = true;
         for backup in row.safety.backups.iter_mut().filter(|one| one.replica == member.id) {
             backup.since_ms = backup.since_ms.min(since_ms);
             backup.confirmed_ms = backup.confirmed_ms.map(|ms| ms.min(since_ms));
@@ -26,11 +26,11 @@ pub fn discount_copies(row: &mut FolderRow, ledger: &Ledger) {
     }
 }
 
-fn lost_since(row: &FolderRow, member: &MemberStatus, ledger: &Ledger) -> Option<u64> {
+fn lost_since(folder: FolderId, member: &MemberStatus, ledger: &Ledger) -> Option<u64> {
     let since = |kind, folder| ledger.open_since(&Key { kind, device: member.id, folder });
     if member.replica.is_some() {
         return since(Kind::ReplicaStorage, None);
     }
     let kinds = [Kind::FolderMissing, Kind::FolderStopped, Kind::DiskStalled];
-    kinds.into_iter().filter_map(|kind| since(kind, Some(row.folder))).min()
+    kinds.into_iter().filter_map(|kind| since(kind, Some(folder))).min()
 }

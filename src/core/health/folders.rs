@@ -3,6 +3,7 @@
 use super::observation::{Facts, Unchecked};
 use super::{Finding, Key, Kind, Source, millis, period};
 use crate::folders::FolderRow;
+use crate::folders::copies::Reason;
 use crate::folders::problem::FolderProblem;
 use crate::folders::replica::protocol::{Denial, ReplicaError};
 use crate::folders::replica::status::ReplicaTrouble;
@@ -32,6 +33,7 @@ impl FolderFacts {
         let mut all = Vec::from_iter(problems);
         all.extend(self.only_here(facts));
         all.extend(self.overdue_backups(facts));
+        all.extend(self.forgotten_pause(facts));
         if !self.open_offers.is_empty() {
             let text = format!("offered to {}, but not accepted yet", first_few(&self.open_offers));
             all.push(Finding { text, ..self.about(Kind::OpenOffer, me) });
@@ -70,6 +72,7 @@ impl FolderFacts {
             FolderProblem::Unshared => (Kind::Unshared, 0),
             FolderProblem::Stopped(Stop::RootMissing) => (Kind::FolderMissing, 0),
             FolderProblem::Stopped(_) => (Kind::FolderStopped, 0),
+            FolderProblem::Orphans(count) => (Kind::ReadOnlyCopy, *count as usize),
             FolderProblem::Stalled => (Kind::DiskStalled, 0),
             FolderProblem::Held(_, count) => (Kind::Held, *count),
             FolderProblem::Damaged(paths) | FolderProblem::Repaired(paths) => {
@@ -118,15 +121,22 @@ impl FolderFacts {
         let verb = if safety.only_here == 1 { "has" } else { "have" };
         let changes = quantity(safety.only_here, "change");
         let names = Vec::from_iter(self.member_ids().map(|id| facts.view.name(&id)));
-        let (why, remedy) = if self.row.receive_only {
+        let reasons = members.iter().filter_map(|member| self.row.copy_on(member).reason());
+        let reasons = Vec::from_iter(reasons.filter(|one| {
+            matches!(one, Reason::Partial(_) | Reason::Older(_) | Reason::Silent(_))
+        }));
+        let (why, remedy) = if self.row.receive_only && self.row.local.count > 0 {
             ("because this copy is receive-only".into(), "copy the files elsewhere, and revert it")
         } else if self.row.paused {
             ("because the folder is paused".into(), "resume it")
         } else if names.is_empty() {
             ("because the folder is not shared".into(), "share it with another device")
-        } else if members.iter().all(|member| member.partial) {
-            let why = "as far as is known, because all other members exclude or ignore files";
-            (why.into(), "share it with a device that keeps everything")
+        } else if reasons.len() == members.len() {
+            let reasons = Vec::from_iter(reasons.iter().map(|one| describe(*one, facts)));
+            (
+                format!("because {}", first_few(&reasons)),
+                "share it with a device that is on and keeps everything",
+            )
         } else {
             (format!("and not confirmed by {}", first_few(&names)), Kind::OnlyHere.remedy())
         };
@@ -145,22 +155,48 @@ impl FolderFacts {
         self.row.safety.backups.iter().filter_map(|backup| {
             let age = overdue(backup.since_ms, facts)?;
             let member = self.row.members.iter().find(|member| member.id == backup.replica)?;
-            if member.replica.as_ref()?.troubles.iter().any(ReplicaTrouble::is_offer) {
-                return None;
-            }
+            let is_offer = member.replica.as_ref()?.troubles.iter().any(ReplicaTrouble::is_offer);
+            let unconfirmed = format!("its backup has not been confirmed for {age}");
+            let (text, remedy) = match self.row.copy_on(member).reason() {
+                _ if is_offer => (
+                    format!("its backup has not been accepted for {age}"),
+                    "accept the folder on that device",
+                ),
+                _ if self.row.paused => (unconfirmed, "resume the folder here"),
+                // An older version cannot vouch, but warns of its backup by itself.
+                Some(Reason::Unvouched(_, source)) if self.is_older_and_online(source) => {
+                    return None;
+                }
+                Some(reason @ Reason::Unvouched(..)) => (
+                    format!("{unconfirmed}: {}", describe(reason, facts)),
+                    "switch on a device that keeps the whole folder",
+                ),
+                _ => (unconfirmed, Kind::NoBackup.remedy()),
+            };
             Some(Finding {
-                text: format!("its backup has not been confirmed for {age}"),
-                remedy: if self.row.paused {
-                    "resume the folder here"
-                } else {
-                    Kind::NoBackup.remedy()
-                },
+                text,
+                remedy,
                 since_ms: Some(backup.since_ms),
                 // A device that reaches nobody cannot tell on whose side the fault is.
-                may_pass: facts.is_alone() || self.is_starting() || is_catching_up(member),
+                may_pass: !is_offer
+                    && (facts.is_alone() || self.is_starting() || is_catching_up(member)),
                 depends_on: vec![facts.view.me],
                 ..self.about(Kind::NoBackup, backup.replica)
             })
+        })
+    }
+
+    /// A paused folder does not see what is saved in it.
+    fn forgotten_pause(&self, facts: &Facts) -> Option<Finding> {
+        let since_ms = self.row.paused_ms.filter(|_| !self.row.members.is_empty());
+        let age = overdue(since_ms?, facts)?;
+        let text = format!("it has been paused for {age}, so new work in it has no second copy");
+        Some(Finding { text, since_ms, ..self.about(Kind::Paused, facts.view.me) })
+    }
+
+    fn is_older_and_online(&self, id: NodeId) -> bool {
+        self.row.members.iter().any(|one| {
+            one.id == id && one.presence == Presence::Online && one.observed.summary.mark == 0
         })
     }
 
@@ -168,6 +204,10 @@ impl FolderFacts {
     fn is_starting(&self) -> bool {
         !self.row.scanned && !self.row.paused && self.row.stopped.is_none()
     }
+}
+
+fn describe(reason: Reason, facts: &Facts) -> String {
+    reason.describe(&|id| facts.view.name(&id))
 }
 
 /// The time since then in words, if it is too long.

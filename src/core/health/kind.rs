@@ -187,7 +187,7 @@ kinds! {
     36 OnlyHere "only-here" Critical Folders After(SETTLE_S), All [FolderMissing, FolderStopped, DiskFull, DiskStalled, HistoryFillsDisk, Held,
             Unshared, StateDisk, ReplicaFull, ReplicaStorage, ReplicaFailing]
         "changes have no second copy" "make sure that a member is on, and syncs the folder";
-    37 NoBackup "no-backup" Warning Folders After(SETTLE_S), Nobody [OnlyHere, CutOff, FolderMissing, FolderStopped, DiskStalled, Unshared,
+    37 NoBackup "no-backup" Warning Folders After(SETTLE_S), Nobody [OnlyHere, Paused, CutOff, FolderMissing, FolderStopped, DiskStalled, Unshared,
             StateDisk, ReplicaFull, ReplicaStorage, ReplicaFailing]
         "its backup is overdue" "switch that device on, or check its connection";
     38 Alone "alone" Note Devices AtOnce(0), Nobody [Removed]
@@ -200,6 +200,10 @@ kinds! {
         "it runs an older version of kith" "upgrade it";
     42 OtherFolder "other-folder" Note Devices AtOnce(0), Nobody []
         "it has a problem in a folder that this device cannot read" "";
+    43 Paused "paused" Warning Folders After(SETTLE_S), All [OnlyHere, Unshared]
+        "it has been paused for days" "resume it, or mute this if the pause is intended";
+    44 ReadOnlyCopy "read-only-copy" Warning Folders AtOnce(30), Nobody [Unshared]
+        "files are only on a read-only copy" "";
 }
 
 impl Kind {

@@ -39,7 +39,7 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 
 /// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 21] = [
+pub const CAPABILITIES: [&str; 22] = [
     STREAMS,
     FOLDERS,
     WITHDRAWALS,
@@ -61,6 +61,7 @@ pub const CAPABILITIES: [&str; 21] = [
     SHOUTS,
     HEIRS,
     BROWSING,
+    COPIES,
 ];
 /// The key of the tag that names a node's member list and its digest.
 pub const LIST_TAG: &str = "list";
@@ -82,6 +83,8 @@ pub const REPLICAS: &str = "replicas";
 pub const HEIRS: &str = "heirs";
 /// The node lists the files of a folder, and confirms that it holds them.
 pub const BROWSING: &str = "browsing";
+/// The node says in its reports who has which files of a folder.
+pub const COPIES: &str = "copies";
 /// The node supports member lists.
 pub const MEMBERS: &str = "members";
 /// The node supports streams and everything built on them.

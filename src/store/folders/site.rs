@@ -244,7 +244,7 @@ impl Site {
             items.push((Item::Alerts, encode(&state.alerts)));
             items.push((Item::Health, encode(&state.health)));
             items.push((Item::Replicas, encode(&state.replicas)));
-            items.push((Item::Safety, encode(&state.safety)));
+            items.push((Item::Copies, encode(&state.copies)));
             items.push((Item::Renames, encode(&state.renames)));
             if !state.removals.is_empty() {
                 items.push((Item::Removals, encode(&state.removals)));

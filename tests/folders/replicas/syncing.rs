@@ -96,6 +96,17 @@ fn changes_of_a_removed_device_wait_until_they_are_kept_or_discarded() {
         until_notice(&desk, "2 changes of a removed");
         desk.folder(&["rekey", "notes"]);
         assert_eq!(texts(&desk.files()), ["first"]);
+        let notices = desk.status()["notices"].to_string();
+        assert!(notices.find("--removed keep") < notices.find("--removed discard"), "{notices}");
+        let like = desk.node().command(&["folder", "verify", "notes", "--removed", "discard"]);
+        let words = [like.get_program()].into_iter().chain(like.get_args());
+        let line: String = words.map(|word| format!("'{}' ", word.display())).collect();
+        desk.sh("echo n >answer");
+        let answer = std::fs::File::open(desk.at("answer")).expect("written");
+        let asked =
+            crate::common::terminal(&line, &like).stdin(answer).output().expect("it starts");
+        let shown = String::from_utf8_lossy(&asked.stdout);
+        assert!(shown.contains("2 changes") && shown.contains("nothing was changed"), "{shown}");
         desk.folder(&["verify", "notes", "--removed", decision]);
         desk.wait_for(&[&vps]);
         assert_eq!(texts(&desk.files()), expected);

@@ -8,7 +8,10 @@ import { ago, count, dayAndTime, nameOf, size, visible } from "../words";
 const EDITS_NAMED = 20;
 
 /** The state of a folder, in the words of the command line. */
-export function stateWords({ state, wanted, stopped, restriction, members = [] }: Folder): string {
+export function stateWords({ state, wanted, stopped, restriction, received, members = [] }: Folder): string {
+  const known = wanted === 0 && received?.state;
+  if ((state === "syncing" || state === "alone") && known === "incomplete") return known;
+  if (state === "syncing" && known === "unknown") return known;
   if (state === "syncing") return `${wanted.toLocaleString("en")} to sync`;
   if (state === "missing" && stopped && stopped !== "root_missing") return "stopped";
   if (state === "alone" && restriction === "excluded") return "unshared";
@@ -35,10 +38,11 @@ export function memberLine(member: MemberProgress, now = Date.now()): string {
   const { backlog, replica, last_contact_ms: contact } = member;
   const outdated = member.presence === "offline" || member.presence === "connecting";
   const unknown = member.legacy ? "older version, backlog unknown" : "backlog unknown";
+  const settled = { complete: "up to date", incomplete: "incomplete", unknown: "not known to be complete" }[member.copy?.state ?? "complete"];
   const parts = [
     replica && "encrypted replica",
     member.presence,
-    typeof backlog !== "number" ? unknown : backlog === 0 ? "up to date" : `needs ${outdated ? "up to " : ""}${count(backlog, "change")}`,
+    typeof backlog !== "number" ? unknown : backlog === 0 ? settled : `needs ${outdated ? "up to " : ""}${count(backlog, "change")}`,
     member.failing > 0 && `cannot apply ${count(member.failing, "change")}`,
     member.differing > 0 && count(member.differing, "unpublished local change"),
     member.partial && "ignores or excludes some paths",

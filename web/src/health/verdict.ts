@@ -63,7 +63,7 @@ export function folderVerdict(folder: Folder, problems: readonly HealthProblem[]
   if (known) return known;
   if (state === "syncing" || state === "scanning") return { words, tone: "busy" };
   if (state !== "up_to_date") return neutral(words);
-  const isEverywhere = members.every(({ backlog, presence }) => backlog === 0 && presence !== "stopped");
+  const isEverywhere = members.every(({ backlog, presence, copy }) => backlog === 0 && presence !== "stopped" && copy?.state !== "unknown");
   const isSafe = isEverywhere && (safety?.copies ?? 0) > 1 && !isTroubled(folder) && !folder.left_out?.length;
   return ofOnlyHere([folder]) ?? { words, tone: isSafe ? "safe" : "neutral" };
 }

@@ -11,7 +11,7 @@ use crate::folders::index::{above, is_within};
 /// The rules that `folder include` and `folder exclude` have made. The deepest one decides.
 ///
 /// Only `excluded` is encoded, because older versions store nothing else in its place.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Selection {
     /// Paths that are not synced here.
     pub excluded: BTreeSet<String>,
@@ -55,6 +55,13 @@ impl Selection {
     /// Whether this device may lack files that the members have.
     pub fn is_partial(&self) -> bool {
         self.on_demand || !self.excluded.is_empty()
+    }
+
+    /// Whether this is sure to sync no path that another selection leaves out.
+    pub fn is_within(&self, other: &Selection) -> bool {
+        self.on_demand >= other.on_demand
+            && self.excluded.is_superset(&other.excluded)
+            && self.included.is_subset(&other.included)
     }
 
     /// Whether a path is neither fetched nor published.

@@ -27,12 +27,24 @@ impl Folder {
                 let dismissed = self.dismiss_everywhere(|_| true, turn)
                     + self.damage.dismiss_repairs(turn.unix_ms)
                     + self.accept_late_changes(turn);
-                let dismissed = self.dismiss_incidents(dismissed);
+                // Only if there is no other report can the user mean the orphans.
+                let orphans = if dismissed == 0 { self.copies.dismiss_orphans() } else { 0 };
+                if orphans > 0 {
+                    self.recheck(turn);
+                }
+                let dismissed = self.dismiss_incidents(dismissed + orphans);
                 turn.answer(job, Ok(Answer::Done(dismissed)));
             }
             _ if !self.view().is_active() => turn.answer(job, Err(Refusal::NotRunning)),
             Command::Confirm if self.receive_only => turn.answer(job, Err(Refusal::ReceiveOnly)),
             Command::Replica(id, command) => self.replicas.command(job, &id, command, turn),
+            Command::TakeOrphans => {
+                let count = self.copies.take_orphans();
+                // The copies answer with what they had before the writer was removed.
+                self.members.keys().for_each(|id| self.compare_removals(*id, false, turn));
+                self.recheck(turn);
+                turn.answer(job, Ok(Answer::Done(count)));
+            }
             Command::Versions(path) => self.begin_job(job, path, None, turn),
             Command::Restore(path, options) => self.begin_job(job, path, Some(options), turn),
             Command::Rescan { .. } | Command::Confirm | Command::Revert => {

@@ -7,16 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
 
-use super::holding::Informant;
 use super::wants::Origin;
-use super::{Folder, Turn};
+use super::{Folder, Phase, Turn};
 use crate::folders::contact::{Contact, Sighting, Standing, Urgency};
 use crate::folders::event::Effect;
 use crate::folders::frame::FolderFrame;
 use crate::folders::holder::Holder;
 use crate::folders::index::FolderPath;
 use crate::folders::link_budget::Need;
-use crate::folders::member::Member;
+use crate::folders::member::{Member, Stamps};
 use crate::folders::status::PATHS_SHOWN;
 use crate::mesh::access::FolderRole;
 use crate::mesh::{NodeId, Time};
@@ -47,13 +46,12 @@ pub(super) struct News {
     pub other: bool,
     /// When the members' backlogs are checked, and the latest time for that.
     check: Option<(Time, Time)>,
-    /// Number of unpublished changes, and whether paths are excluded.
-    status: (u32, bool),
+    stamps: Stamps,
 }
 
 impl News {
-    pub fn set_status(&mut self, status: (u32, bool)) {
-        self.other |= std::mem::replace(&mut self.status, status) != status;
+    pub fn set_stamps(&mut self, stamps: Stamps) {
+        self.other |= std::mem::replace(&mut self.stamps, stamps) != stamps;
     }
 }
 
@@ -117,12 +115,11 @@ impl Folder {
         let check = self.news.check.take_if(|(at, _)| *at <= turn.now).is_some();
         let apart = self.contacts.keys().filter(|id| !self.members.contains_key(id));
         for id in apart.copied().collect::<Vec<NodeId>>() {
-            let behind = self.backlog_of(&id) != Some(0);
-            let status = self.news.status;
+            let is_due = check && (self.backlog_of(&id) != Some(0) || self.has_news_for(&id, turn));
             let linked = turn.peers.contains_key(&id) && self.talks_to(&id);
             let contact = self.contact(id, turn);
             contact.expire(turn.now);
-            if check && (behind || contact.reported != status) {
+            if is_due {
                 contact.request(Urgency::Routine, turn.now);
             }
             if linked && contact.due(turn.now).is_some() && !contact.is_greeted() {
@@ -130,6 +127,14 @@ impl Folder {
                 self.greet(id, false, turn);
             }
         }
+    }
+
+    /// Whether a member without a backlog needs a conversation all the same.
+    fn has_news_for(&self, id: &NodeId, turn: &Turn) -> bool {
+        let told = self.contacts.get(id).map(|contact| contact.told).unwrap_or_default();
+        told.own != self.news.stamps.own
+            || told != self.news.stamps && self.copies.needs_notes(id)
+            || self.copies.is_in_doubt(id, turn.unix_ms)
     }
 
     /// The members that are reachable through the mesh.
@@ -204,12 +209,11 @@ impl Folder {
         let troubles = troubles.collect();
         let unsent =
             member.progress.filter(|_| self.view().may_write(peer)).map_or(0, |p| p.unsent);
-        if held > 0 || unsent > 0 {
-            self.informants.insert(*peer, Informant::Interrupted);
-        }
+        // The last report may have been put off.
+        self.news.other |= member.told() != self.news.stamps;
         let contact = self.contact(*peer, turn);
         contact.progress = member.progress.unwrap_or_default();
-        contact.reported = member.reported_status();
+        contact.told = member.told();
         if !member.modern {
             contact.finished(true, turn.now);
             contact.standing = Standing::Unknown;
@@ -287,12 +291,13 @@ impl Folder {
         let is_due =
             |member: &Member| member.informed != Some(stamp) && member.backlog() == Some(0);
         let writes = self.key.writes() && self.own_role == FolderRole::Write;
-        if !writes || !self.members.values().any(is_due) {
+        if !writes || self.phase != Phase::Running || !self.members.values().any(is_due) {
             return;
         }
         let syncing = |id: &&NodeId| self.members.contains_key(id) || self.is_idle(id);
-        let synced =
-            self.contacts.keys().filter(syncing).filter(|id| self.backlog_of(id) == Some(0));
+        let synced = self.contacts.keys().filter(syncing).filter(|id| {
+            self.backlog_of(id) == Some(0) && self.copies.confirms_all(id, &self.index)
+        });
         let synced: Vec<NodeId> = synced.copied().collect();
         let digest = self.index.digest();
         for (peer, member) in self.members.iter_mut().filter(|(_, member)| is_due(member)) {
@@ -315,15 +320,19 @@ impl Folder {
             if !self.is_idle(id) || self.backlog_of(id) == Some(0) {
                 continue;
             }
-            let Some(record) = self.state.members.get_mut(id) else { continue };
+            // Only a partial member itself can say which files it has.
+            let Some(record) = self.state.members.get_mut(id).filter(|one| !one.partial) else {
+                continue;
+            };
+            self.copies.has_all(*id);
             record.backlog = Some(0);
             record.changes = self.state.changes;
             self.confirmations += 1;
             self.state_changed(turn.now);
-            let status = self.news.status;
+            let has_news = self.has_news_for(id, turn);
             let contact = self.contact(*id, turn);
             contact.progress.failing = 0;
-            if contact.reported == status {
+            if !has_news {
                 contact.confirmed(turn.now);
             }
         }

@@ -1,24 +1,14 @@
 //! What this device and its members hold of a folder.
 
-use super::{Folder, Phase, Turn};
+use super::{Folder, Phase, Saving, Turn, view};
 use crate::folders::browsing::listing::Coverage;
 use crate::folders::browsing::{Held, NamedKind};
+use crate::folders::copies::{Intake, Unpublished};
 use crate::folders::index::is_within;
 use crate::folders::status::Presence;
 use crate::mesh::access::FolderRole;
 use crate::mesh::{NodeId, Time};
 use crate::pieces::names::check_path;
-
-/// What a member that may write has sent of its entries.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Informant {
-    /// Its link has ended before all its changes were here.
-    Interrupted,
-    /// All, but it may have lacked files itself.
-    Partial,
-    /// All, and it had the whole folder.
-    Whole,
-}
 
 impl Folder {
     /// Whether this device leaves out files that members may have.
@@ -50,23 +40,64 @@ impl Folder {
 
     /// Whether all that the members had is here.
     fn has_received_all(&self) -> bool {
-        let members = Vec::from_iter(self.vouchers().iter().map(|id| self.informants.get(id)));
-        let has_heard_all = (!self.joining || self.writers.is_empty()) && !members.contains(&None);
-        (has_heard_all || members.contains(&Some(&Informant::Whole)))
-            && !members.contains(&Some(&Informant::Interrupted))
-            && !self.overrun
+        self.has_noted_all()
             && self.wanted_here() == 0
+            && self.vouchers().iter().all(|id| self.copies.intake(id) == Intake::All)
     }
 
-    /// Notes the members that may write, and have sent all their entries that this device lacks.
-    pub(super) fn note_informants(&mut self, turn: &Turn) {
-        for (id, member) in &self.members {
-            if member.has_sent_all(turn.now) && self.view().may_write(id) {
-                let has_all = member.progress.is_some_and(|one| !one.partial && one.wanted == 0);
-                let now = if has_all { Informant::Whole } else { Informant::Partial };
-                self.informants.entry(*id).and_modify(|was| *was = now.max(*was)).or_insert(now);
+    /// Whether each change that has come is applied, wanted or declined.
+    pub(super) fn has_noted_all(&self) -> bool {
+        self.phase == Phase::Running
+            && !self.overrun
+            && !self.limit_reached
+            && !self.exclusions.is_pending()
+    }
+
+    /// Brings the evidence about copies up to date.
+    pub(super) fn review_copies(&mut self, turn: &mut Turn) {
+        let is_unread = self.phase == Phase::Starting || self.state.adopting;
+        let is_settling =
+            self.settling.is_pending() && !self.receive_only && self.index.stray_files() > 0;
+        let since = self.schedule.unread_since(turn.now);
+        let since = since.or((is_unread || is_settling).then_some(turn.now));
+        let setbacks = &self.schedule.setbacks;
+        self.copies.set_unpublished(Unpublished {
+            since_ms: since
+                .map(|at| turn.unix_ms.saturating_sub(turn.now.since(at).as_millis() as u64)),
+            is_unreadable: self.limit_reached || setbacks.are_lasting(),
+        });
+        let is_flushed =
+            since.is_none() || !is_unread && !is_settling && self.schedule.has_caught_up(turn.now);
+        let is_idle = self.has_noted_all() && self.wants.len() == 0;
+        self.copies.review(is_idle, &view!(self), &self.replicas, turn);
+        for (id, member) in &mut self.members {
+            member.flushes.ours = self.copies.flush_for(id);
+            if is_flushed {
+                member.flushes.done = member.flushes.theirs;
             }
         }
+        self.save_copies(turn);
+    }
+
+    pub(super) fn save_copies(&mut self, turn: &mut Turn) {
+        match self.copies.take_saving() {
+            Saving::Needless => {}
+            Saving::Soon => self.state_changed(turn.now),
+            Saving::Now => self.save_state_now(turn),
+        }
+    }
+
+    pub fn is_pacing(&self, now: Time) -> bool {
+        self.schedule.pacing.is_active()
+            || !self.schedule.busy(now).is_empty()
+            || self.replicas.are_pacing()
+    }
+
+    /// Ends the waits of paced files, and of the state.
+    pub fn flush(&mut self, turn: &mut Turn) {
+        self.schedule.pacing.release_all(turn.now);
+        self.replicas.hurry();
+        self.save_at = self.save_at.and(Some(turn.now));
     }
 
     /// Whether a member kept the whole folder when it last reported.
@@ -118,7 +149,7 @@ impl Folder {
             progress.partial = true;
         }
         self.state.members.entry(*peer).and_modify(|record| record.partial = true);
-        files.iter().for_each(|(path, _)| self.exposure.doubt(&(**path).into(), turn));
+        files.iter().for_each(|(path, _)| self.copies.frees(peer, path, &self.index, turn.unix_ms));
         self.state_changed(turn.now);
     }
 }

@@ -3,14 +3,16 @@
 use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
 
+use super::copies::statement_for;
 use super::wants::Origin;
-use super::{Folder, Phase, Turn};
+use super::{Folder, Phase, Turn, view};
 use crate::folders::contact::{Sighting, Urgency};
+use crate::folders::copies::{Intake, Statement};
 use crate::folders::event::Effect;
 use crate::folders::filter::is_rules_file;
 use crate::folders::frame::{Absence, FolderFrame, MEMBERS_MAX, NamedEntry, Progress};
 use crate::folders::holder::Holder;
-use crate::folders::member::{Member, Outlook};
+use crate::folders::member::{Member, Outlook, Stamps};
 use crate::folders::outbox::FRESH_MAX;
 use crate::folders::status::Presence;
 use crate::mesh::NodeId;
@@ -140,6 +142,7 @@ impl Folder {
         // A peer that does not know this node has started afresh, so this side does, too.
         let modern = turn.peers.get(&peer).is_some_and(|peer| peer.history);
         let mut member = Member::new(modern, self.joining, turn.now);
+        member.makes_statements = turn.peers.get(&peer).is_some_and(|peer| peer.copies);
         member.unverified = writer.is_some()
             && !self.view().has_write_key(&peer)
             && self.view().role(&peer) == FolderRole::Write;
@@ -155,6 +158,13 @@ impl Folder {
     pub fn digest(&mut self, peer: &NodeId, buckets: &[u64], turn: &mut Turn) {
         if let Some(member) = self.members.get_mut(peer) {
             member.digest(&self.index, buckets, turn.now);
+            let digest = buckets.iter().copied().fold(0, u64::wrapping_add);
+            self.copies.compared(*peer, digest, member, turn.unix_ms);
+            if digest == self.index.digest()
+                && member.progress.is_some_and(|one| one.differing == 0)
+            {
+                self.copies.has_all(*peer);
+            }
             // The list may have been lost, and a member with a `Read` key ignores writers that nobody has named.
             self.name_writers(*peer, turn);
             self.compare_removals(*peer, true, turn);
@@ -167,6 +177,7 @@ impl Folder {
     /// Handles entries that a member has sent.
     pub fn entries(&mut self, peer: &NodeId, entries: Vec<NamedEntry>, turn: &mut Turn) {
         if let Some(member) = self.members.get_mut(peer) {
+            self.copies.entries(*peer, member, turn.unix_ms);
             member.supplies = true;
             member.is_midway = member.modern;
         }
@@ -204,7 +215,13 @@ impl Folder {
     }
 
     /// Takes a member's report.
-    pub fn reported(&mut self, peer: &NodeId, progress: Progress, turn: &mut Turn) {
+    pub fn reported(
+        &mut self,
+        peer: &NodeId,
+        progress: Progress,
+        statement: Option<Statement>,
+        turn: &mut Turn,
+    ) {
         let Some(member) = self.members.get_mut(peer) else {
             // Its `Join` may have been lost, and what it has confirmed earlier need not hold any more.
             let behind = !progress.compared || progress.wanted > 0;
@@ -217,10 +234,11 @@ impl Folder {
         };
         let was_behind = member.backlog() != Some(0);
         member.reported(progress, turn.now);
-        if let Some(at) = member.take_confirmation() {
-            self.exposure.confirmed_before(at, *peer, turn);
-        }
         let caught_up = member.backlog() == Some(0);
+        match statement {
+            Some(statement) => self.stated(peer, statement, turn),
+            None => self.copies.reported(*peer, member, &self.index, turn.unix_ms),
+        }
         self.confirmations += u64::from(was_behind && caught_up);
         if caught_up && !self.settling.is_pending() {
             self.upkeep.confirmed_by(*peer, turn.now);
@@ -237,8 +255,23 @@ impl Folder {
         }
     }
 
+    fn stated(&mut self, peer: &NodeId, mut statement: Statement, turn: &Turn) {
+        statement.convert_times(turn.unix_ms);
+        let has_dropped = self.copies.stated(*peer, &statement, &view!(self), &mut self.replicas);
+        let Some(member) = self.members.get_mut(peer) else { return };
+        // It may no longer have what this device has left there.
+        if has_dropped && member.receipt.intake(0) != Intake::All {
+            member.recheck(turn.now);
+        }
+        if statement.flush > member.flushes.theirs {
+            member.flushes.theirs = statement.flush;
+            self.schedule.pacing.release_all(turn.now);
+        }
+    }
+
     /// Has all members send the entries that this node lacks, because it has forgotten or refused some.
     pub(super) fn recheck(&mut self, turn: &Turn) {
+        self.copies.interrupt();
         self.members.values_mut().for_each(|member| member.recheck(turn.now));
         self.contact_all(Urgency::Retry, turn.now);
     }
@@ -250,7 +283,6 @@ impl Folder {
 
     /// Sends members what is due.
     pub(super) fn talk(&mut self, turn: &mut Turn) {
-        self.note_informants(turn);
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         let progress = Progress {
             // Files that have not been read yet may lack what the member has.
@@ -260,11 +292,17 @@ impl Folder {
             partial: self.is_partial(),
             ..Progress::default()
         };
-        self.news.set_status((progress.differing, progress.partial));
+        let mut common =
+            self.copies.statement(self.declines, &self.view(), &self.replicas, turn.unix_ms);
+        common.has_rest = self.has_noted_all();
+        let stamps = Stamps::of(&common, (progress.differing, progress.partial));
+        self.news.set_stamps(stamps);
         let outlook = Outlook {
             folder: self.id,
             index: &self.index,
             progress,
+            stamps,
+            statement: &|member| statement_for(&common, member, &self.index, &self.wants),
             awaits_rules: self.wants.awaits_rules(),
             crowded: turn.sending > usize::from(self.is_sending()),
         };
@@ -353,6 +391,8 @@ impl Folder {
 
     /// Drops the wants that only a former member of `members` could deliver.
     pub(super) fn end_conversation(&mut self, peer: &Holder, turn: &mut Turn) {
+        let is_unfinished = self.wants.depend_on(peer) || self.wants.held_by(peer).next().is_some();
+        self.copies.parted(&peer.device(), is_unfinished, turn.unix_ms);
         self.save_state_now(turn);
         let mut lost = Vec::new();
         for (path, want) in self.wants.iter_mut() {

@@ -13,7 +13,7 @@
 //! - [`Alerts`] reports mass changes.
 //! - [`Damages`] finds damaged files.
 //! - [`Exclusions`] lets exclusions follow renames.
-//! - [`Exposure`] follows what is only on this device.
+//! - [`Copies`] collects the evidence of who has which files.
 //! - [`Restores`] lists and restores versions.
 //! - [`Replicas`] syncs with the encrypted replicas.
 //!
@@ -24,9 +24,10 @@ mod alerts;
 mod commands;
 mod conflicts;
 mod contacts;
+mod copies;
 mod damage;
 mod exclusions;
-mod exposure;
+
 mod fetcher;
 mod holding;
 mod members;
@@ -56,9 +57,9 @@ use std::time::Duration;
 pub(super) use self::access::{own_role, restriction};
 use self::alerts::Alerts;
 use self::contacts::News;
+use self::copies::{Copies, Saving};
 use self::damage::Damages;
 use self::exclusions::Exclusions;
-use self::exposure::Exposure;
 pub(super) use self::fetcher::Miss;
 use self::moves::Moves;
 use self::publisher::Settling;
@@ -191,7 +192,7 @@ pub(super) struct Folder {
     pub confirm_deletes: bool,
     pub index: Index,
     phase: Phase,
-    /// The saved state, without what `alerts`, `damage` and `exposure` keep.
+    /// The saved state, without what `alerts`, `damage` and `copies` keep.
     state: FolderState,
     /// When `state` is saved; none if it is unchanged.
     save_at: Option<Time>,
@@ -211,8 +212,6 @@ pub(super) struct Folder {
     departures: Departures,
     /// Whether a member has a file that the present rules ignore.
     declines: bool,
-    /// What the members have sent since the filter last changed.
-    informants: BTreeMap<NodeId, holding::Informant>,
     moves: Moves,
     /// Whether paths were left out because the index is full.
     limit_reached: bool,
@@ -242,7 +241,7 @@ pub(super) struct Folder {
     alerts: Alerts,
     damage: Damages,
     exclusions: Exclusions,
-    exposure: Exposure,
+    copies: Copies,
     restores: Restores,
     pub replicas: Replicas,
 }
@@ -268,6 +267,7 @@ impl Folder {
         } = opened;
         let own_role = own_role(&access, &key.id(), &home.me);
         let never_publishes = receive_only || !key.writes();
+        let copies = Copies::new(&mut state, &index, !members.is_empty() || !key.writes(), unix_ms);
         let first_start = state.tracked_since_ms == 0;
         if first_start {
             state.tracked_since_ms = unix_ms;
@@ -285,7 +285,7 @@ impl Folder {
             never_publishes,
             receive_only: never_publishes || own_role < FolderRole::Write,
             confirm_deletes,
-            exposure: Exposure::take_from(&mut state, &index),
+            copies,
             index,
             phase: if paused { Phase::Paused } else { Phase::Starting },
             joining: state.members.is_empty(),
@@ -304,7 +304,7 @@ impl Folder {
             settling: Settling::default(),
             departures: Departures::default(),
             declines: false,
-            informants: BTreeMap::new(),
+
             moves: Moves::default(),
             limit_reached: false,
             overrun: false,
@@ -344,6 +344,7 @@ impl Folder {
         self.review_bursts(true, turn);
         self.part_from_all(why, turn);
         self.halt_replicas(turn);
+        self.copies.interrupt();
         let jobs = std::mem::take(&mut self.restores).numbers().into_iter();
         for job in jobs.chain(self.after_scan.drain(..).map(|after| after.job)) {
             turn.answer(job, Err(Refusal::NotRunning));
@@ -370,23 +371,22 @@ impl Folder {
             self.tend_replicas(turn);
             self.advance_jobs(turn);
             self.follow_exclusions(turn);
+            self.save_copies(turn);
             self.pull(turn);
             self.recover_from_overrun(turn);
             self.keep_up(turn);
             self.scrub(turn);
-            self.talk(turn);
-            self.pass_on_confirmations(turn);
-            self.keep_in_contact(turn);
         } else if self.is_talking() {
             self.join(turn);
+        }
+        self.review_copies(turn);
+        if self.is_talking() {
             self.talk(turn);
+            self.pass_on_confirmations(turn);
             self.keep_in_contact(turn);
         }
         self.begin_scans(turn);
         self.review_removals(turn);
-        if self.exposure.review(&view!(self), &self.replicas, turn) {
-            self.state_changed(turn.now);
-        }
         if self.save_at.is_some_and(|at| at <= turn.now) {
             self.save_state_now(turn);
         }
@@ -428,6 +428,10 @@ impl Folder {
 
     /// Saves a row and puts it into the index.
     fn put(&mut self, path: &FolderPath, row: Row, turn: &mut Turn) {
+        // After a crash, no date would show that this entry is new.
+        if row.stray.is_none() && row.entry.version.latest() < turn.unix_ms {
+            self.save_at = Some(turn.now);
+        }
         self.save_row(path, &row, turn);
         self.set(path, row, &[], turn);
     }
@@ -448,13 +452,9 @@ impl Folder {
     /// Puts a row into the index. If its entry is new, all members except those in `but` are told.
     fn set(&mut self, path: &FolderPath, row: Row, but: &[Holder], turn: &Turn) {
         let old = self.index.get(path).map(|old| old.entry);
-        if row.is_shared() && old.as_ref() != Some(&row.entry) {
-            self.exposure.changed(
-                path,
-                &old.map_or(Kind::Deleted, |old| old.kind),
-                &row.entry,
-                turn,
-            );
+        let is_new = row.is_shared() && old.as_ref() != Some(&row.entry);
+        let kinds = (old.map_or(Kind::Deleted, |old| old.kind), row.entry.kind.clone());
+        if is_new {
             for (id, member) in &mut self.members {
                 member.contested.remove(path);
                 member.refused.remove(path);
@@ -486,6 +486,10 @@ impl Folder {
         } else {
             self.index.set(path.clone(), row);
         }
+        if is_new {
+            self.copies.changed(path, (&kinds.0, &kinds.1), but, &self.index, turn.unix_ms);
+            self.members.values_mut().for_each(|member| member.receipt.remove(path, &self.index));
+        }
         self.wants.unblock_around(path);
     }
 
@@ -505,7 +509,7 @@ impl Folder {
         self.alerts.save_to(&mut state);
         self.damage.save_to(&mut state);
         self.exclusions.save_to(&mut state);
-        self.exposure.save_to(&mut state, turn.unix_ms);
+        self.copies.save_to(&mut state, &view!(self), turn.unix_ms);
         turn.out.push(Effect::SaveState { folder: self.id, state });
     }
 

@@ -12,7 +12,7 @@ use crate::folders::git::order::Phase;
 use crate::folders::history::Fate;
 use crate::folders::holder::Holder;
 use crate::folders::index::{FolderPath, Row, Seen, Stamp, above, is_within};
-use crate::folders::member::Priority;
+use crate::folders::member::{Priority, Untaken};
 use crate::folders::status::HoldReason;
 use crate::folders::version::Version;
 use crate::mesh::NodeId;
@@ -38,14 +38,17 @@ impl Folder {
         if self.view().is_ignored(path, entry.kind == Kind::Directory) {
             // Older versions send git's temporary files, of which nobody needs a copy.
             self.declines |= entry.kind.has_content() && !is_git_lock(path);
+            let why = self.view().why_untaken(path);
+            self.note_untaken(peer, path, entry.kind.has_content().then_some(why));
             if may_rename {
                 self.exclusions.note_ignored(path, &entry, &view!(self));
-                if !self.view().is_ruled_out(path, false) {
+                if why == Untaken::Unselected {
                     self.alerts.count_unselected(path, &entry, turn);
                 }
             }
             return;
         }
+        self.note_untaken(peer, path, None);
         if may_rename && self.exclusions.note_offered(path, &entry, &view!(self), turn.now) {
             self.drop_held_wants(turn);
         }
@@ -70,7 +73,8 @@ impl Folder {
         match verdict {
             Verdict::Same | Verdict::Keep => {}
             // New entries from a member that can only read are ignored.
-            Verdict::Take { .. } if !self.view().vouches(peer, &self.replicas) => {
+            Verdict::Take { .. } if !self.accepts(peer, &path, &entry) => {
+                self.note_untaken(peer, &path, self.why_refused(&peer.device(), &path, &entry));
                 let restricted = member.filter(|id| self.view().role(id) < FolderRole::Write);
                 if let Some(member) = restricted.and_then(|id| self.members.get_mut(&id)) {
                     member.refuse(path);
@@ -93,9 +97,34 @@ impl Folder {
                     {
                         self.drop_held_wants(turn);
                     }
+                    self.copies.wanted_from(peer.device(), turn.unix_ms);
                     self.wants.insert(path, entry, vec![*peer], Origin::Remote);
                 }
             }
+        }
+    }
+
+    /// Whether a holder's newer entry is taken. Of a read-only copy, the user must have asked for it.
+    fn accepts(&self, holder: &Holder, path: &str, entry: &Entry) -> bool {
+        let id = holder.device();
+        self.view().vouches(holder, &self.replicas)
+            || self.copies.takes_orphans_of(&id)
+                && self.why_refused(&id, path, entry) == Some(Untaken::Orphan)
+    }
+
+    /// What a newer entry of a read-only copy is; none if this device lacks no file without it.
+    fn why_refused(&self, id: &NodeId, path: &str, entry: &Entry) -> Option<Untaken> {
+        let is_here = self.index.get(path).is_some_and(|row| row.entry.kind.is_like(&entry.kind));
+        // It has made such a change before it learned that it may only read.
+        let is_own = entry.version.is_by(id) == Some(true)
+            && entry.version.latest() >= self.state.tracked_since_ms;
+        let why = if is_own { Untaken::Ignored } else { Untaken::Orphan };
+        (entry.kind.has_content() && !is_here).then_some(why)
+    }
+
+    fn note_untaken(&mut self, holder: &Holder, path: &str, why: Option<Untaken>) {
+        if let Some(member) = holder.member().and_then(|id| self.members.get_mut(&id)) {
+            member.receipt.note(path, why, &self.index);
         }
     }
 
@@ -544,9 +573,7 @@ impl Folder {
         self.end_damage(path, true, turn);
         let directory = *row.kind() == Kind::Directory;
         self.set(path, row, &holders, turn);
-        if want.origin == Origin::Remote {
-            self.exposure.forget(path);
-        }
+
         // The rules may have changed while the disk made the change.
         if self.view().is_ignored(path, directory) {
             self.park(path, turn);

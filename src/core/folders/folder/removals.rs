@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{Folder, FolderView, Turn};
+use crate::folders::Version;
 use crate::folders::event::Effect;
 use crate::folders::frame::FolderFrame;
 use crate::folders::index::{FolderPath, Row, is_within};
@@ -12,10 +13,18 @@ use crate::folders::removal::{Accepted, RemovalRecord, Removed};
 use crate::folders::restore::catalog::Catalog;
 use crate::folders::restore::undo::{LateChange, is_edit_of_late_change};
 use crate::folders::status::{Action, AfterRemoval, MassChange, PATHS_SHOWN};
+use crate::mesh::access::FolderRole;
 use crate::mesh::{NodeId, Time};
 
 /// Wait before the index is read again after a failure.
 const REVIEW_AGAIN_AFTER: Duration = Duration::from_secs(60);
+
+/// What a device has written to a replica this shortly before its removal is suspect, because
+/// clocks differ and a theft is not noticed at once.
+const SUSPECT_MS: u64 = 86_400_000;
+
+/// Changes to accept, by the removed node and the time of its removal.
+pub(super) type Acceptances = BTreeMap<(NodeId, u64), Accepted>;
 
 /// The removed nodes, and the paths that are as they left them.
 #[derive(Debug, Default)]
@@ -44,6 +53,26 @@ impl Removals {
 impl<'a> FolderView<'a> {
     fn record_of(self, removed: &Removed) -> Option<&'a RemovalRecord> {
         self.state.removals.get(&removed.node).filter(|known| known.at_ms == removed.removal.at_ms)
+    }
+
+    /// Whether what a removed writer has put on a replica at a time counts. A device that has joined
+    /// later with files of its own may have recovered an earlier state on purpose, so it asks.
+    pub(super) fn trusted_signer_at(&self, id: &NodeId, written_ms: u64) -> bool {
+        let removal = self.access.roster.as_ref().and_then(|roster| roster.dated_removals.get(id));
+        removal.is_some_and(|removal| {
+            written_ms.saturating_add(SUSPECT_MS) < removal.at_ms
+                && !(self.has_brought_files && self.state.tracked_since_ms >= removal.at_ms)
+        }) && super::restriction(self.access, &self.id, id) == FolderRole::Write
+    }
+
+    /// Notes the changes of removed nodes in a version that has existed long before their removal.
+    pub(super) fn note_early(&self, version: &Version, since_ms: u64, all: &mut Acceptances) {
+        for Removed { node, removal } in &self.removals.nodes {
+            let mut changes = version.counters_of(node).peekable();
+            if since_ms.saturating_add(SUSPECT_MS) < removal.at_ms && changes.peek().is_some() {
+                all.entry((*node, removal.at_ms)).or_default().extend(changes);
+            }
+        }
     }
 
     /// The removed node that has left a row as it is, after its removal.
@@ -152,7 +181,8 @@ impl Folder {
         turn: &mut Turn,
     ) {
         let Some(removed) = self.removed(&node, at_ms).cloned() else { return };
-        if !self.members.contains_key(&peer) || !self.view().may_write(&peer) {
+        let is_trusted = self.view().may_write(&peer) || self.copies.takes_orphans_of(&peer);
+        if !self.members.contains_key(&peer) || !is_trusted {
             return;
         }
         let is_news = self.accept(node, at_ms, theirs, turn);
@@ -260,15 +290,19 @@ impl Folder {
 
     /// Accepts all reported changes. Returns the number of reports.
     pub(super) fn accept_late_changes(&mut self, turn: &mut Turn) -> u64 {
-        let mut all: BTreeMap<(NodeId, u64), Accepted> = BTreeMap::new();
+        let mut all = Acceptances::new();
         for LateChange { row, removed, .. } in self.view().late_changes("") {
             let accepted = all.entry((removed.node, removed.removal.at_ms)).or_default();
             accepted.extend(row.entry.version.counters_of(&removed.node));
         }
-        for ((node, at_ms), accepted) in &all {
+        self.accept_all(&all, turn);
+        all.len() as u64
+    }
+
+    pub(super) fn accept_all(&mut self, all: &Acceptances, turn: &mut Turn) {
+        for ((node, at_ms), accepted) in all {
             self.accept(*node, *at_ms, accepted, turn);
         }
-        all.len() as u64
     }
 
     /// The reports, latest removal first.

@@ -41,6 +41,11 @@ impl Folder {
             }
             Errand::Withdraw(path) => self.withdraw(&path, &replica, turn),
             Errand::Look(path) => self.demand(&path, turn),
+            Errand::Equal(id) => self.copies.has_all(id),
+            Errand::Read(summary, is_latest) => {
+                self.copies.read(replica.device(), summary, is_latest)
+            }
+            Errand::Accept(all) => self.accept_all(&all, turn),
             Errand::Writer(id) => self.writer_named(id, turn),
             Errand::Heard(id, record) => _ = self.state.members.insert(id, record),
         }

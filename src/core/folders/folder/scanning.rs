@@ -73,6 +73,7 @@ impl Folder {
     pub(super) fn scan_for(&mut self, job: u64, command: Command, turn: &mut Turn) {
         self.schedule.rescan_now(command == Command::Rescan { verify: true }, turn.now);
         self.after_scan.push(AfterScan { job, command, scan: None });
+        self.copies.ask_to_flush();
         self.seek_members(Urgency::Change, turn);
     }
 
@@ -318,7 +319,8 @@ impl Folder {
         }
         if old.as_ref().is_none_or(|old| old.filter != new.filter) {
             self.declines = false;
-            self.informants.clear();
+            let selection = old.as_ref().map(|old| &old.filter.selection);
+            self.copies.follow_selection(selection, &new.filter.selection);
             if self.exclusions.follow_filter(&view!(self)) {
                 self.state_changed(turn.now);
             }
@@ -378,10 +380,15 @@ impl Folder {
     }
 
     pub(super) fn park(&mut self, path: &FolderPath, turn: &mut Turn) {
+        if let Some(row) = self.index.get(path).filter(Row::is_shared) {
+            let is_unselected =
+                self.excludes(path) == Some(true) && !self.view().is_ruled_out(path, false);
+            self.copies.dropped(is_unselected && row.entry.kind.has_content());
+        }
         self.save(path, RowUpdate::Park, turn);
         self.index.remove(path);
         self.removals.forget(path);
-        self.exposure.forget(path);
+
         self.replicas.touch(path);
         self.end_damage(path, false, turn);
         for member in self.members.values_mut() {

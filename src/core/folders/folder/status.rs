@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use super::{Folder, Phase};
 use crate::folders::contact::Standing;
-use crate::folders::safety::Safety;
+
 use crate::folders::status::{
     Action, FolderRow, LocalChanges, MemberStatus, PATHS_SHOWN, Presence,
 };
@@ -35,8 +35,7 @@ impl Folder {
             self.view().member_ids().into_iter().map(|id| self.member_status(id, unix_ms));
         let members = Vec::from_iter(members.chain(self.replicas.statuses(&self.view(), unix_ms)));
         let online = members.iter().filter(|member| member.presence == Presence::Online);
-        let row = FolderRow {
-            folder: self.id,
+        let mut row = FolderRow {
             scanned: self.phase == Phase::Running,
             scanning: self.view().is_active()
                 && (self.is_behind()
@@ -44,7 +43,7 @@ impl Folder {
                     || self.replicas.are_awaited(&self.view())
                     || writers().any(|member| member.is_comparing(now))
                     || self.trusted_writers().any(|id| self.is_awaited(&id))),
-            receive_only: self.receive_only,
+
             role: self.own_role,
             paused: self.phase == Phase::Paused,
             stopped: if let Phase::Stopped { why, .. } = &self.phase {
@@ -59,10 +58,10 @@ impl Folder {
             failing,
             unfitting: self.unfitting().min(failing),
             unfitting_bytes: self.unfitting_bytes(),
-            usable_bytes: 0,
+
             unreadable: self.schedule.setbacks.unreadable(),
             uncopyable: self.schedule.setbacks.uncopyable(),
-            stalled: false,
+
             diverged: self.index.diverged().take(PATHS_SHOWN).map(ToString::to_string).collect(),
             stranded: self.alerts.repositories.stranded(&self.view()),
             troubles: troubles.map(|(path, why)| (path.to_string(), why.to_owned())).collect(),
@@ -86,12 +85,11 @@ impl Folder {
             polling: self.schedule.polling,
             limit_reached: self.limit_reached,
             history: self.upkeep.usage,
-            safety: Safety::default(),
+            now_ms: unix_ms,
+            ..FolderRow::unread(self.id, self.receive_only)
         };
-        FolderRow {
-            safety: self.exposure.safety(&row, &self.view(), &self.replicas, unix_ms),
-            ..row
-        }
+        self.copies.describe(&mut row, &self.view(), &self.replicas);
+        row
     }
 
     /// Number of changes that this node knows of and has not finished.
@@ -112,7 +110,11 @@ impl Folder {
         strays.sort_by_key(|(newest, ..)| *newest);
         let shown = strays.iter().take(PATHS_SHOWN);
         let paths = shown.map(|(_, path, action)| (path.to_string(), *action)).collect();
-        LocalChanges { count: self.index.strays().len(), paths }
+        LocalChanges {
+            count: self.index.strays().len(),
+            replacing: self.index.replaced_files(),
+            paths,
+        }
     }
 
     pub(super) fn backlog_of(&self, id: &NodeId) -> Option<u64> {
@@ -154,7 +156,6 @@ impl Folder {
         let progress = member.and_then(|member| member.progress);
         let progress = progress.or(idle.map(|contact| contact.progress)).unwrap_or_default();
         MemberStatus {
-            id,
             presence: self.presence(&id),
             writer: self.view().may_write(&id),
             last_contact_ms: member.map(|_| unix_ms).or(record
@@ -171,7 +172,7 @@ impl Folder {
                 || member.is_none() && record.is_some_and(|record| record.partial),
             legacy: member
                 .map_or(record.is_some_and(|record| record.legacy), |member| !member.modern),
-            replica: None,
+            ..MemberStatus::unknown(id)
         }
     }
 }

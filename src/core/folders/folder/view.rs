@@ -11,7 +11,7 @@ use crate::folders::event::Effect;
 use crate::folders::holder::Holder;
 use crate::folders::index::Index;
 use crate::folders::key::{FolderId, FolderKey};
-use crate::folders::member::Member;
+use crate::folders::member::{Member, Untaken};
 use crate::folders::problem::FolderProblem;
 use crate::folders::scan::Conditions;
 use crate::folders::state::FolderState;
@@ -37,6 +37,7 @@ pub(in crate::folders) struct FolderView<'a> {
     pub(super) members: &'a BTreeMap<NodeId, Member>,
     pub(super) writers: &'a BTreeSet<NodeId>,
     pub(super) removals: &'a Removals,
+    pub(super) has_brought_files: bool,
 }
 
 /// The view of a folder. Unlike a method, this leaves the parts free to be borrowed for a change.
@@ -59,6 +60,7 @@ macro_rules! view {
             members: &$folder.members,
             writers: &$folder.writers,
             removals: &$folder.removals,
+            has_brought_files: $folder.copies.has_brought_files(),
         }
     };
 }
@@ -175,12 +177,9 @@ impl<'a> FolderView<'a> {
         Some(record.backlog? + self.state.changes.saturating_sub(record.changes))
     }
 
-    /// Whether a member has last said that it leaves files out.
-    pub fn is_partial(&self, id: &NodeId) -> bool {
-        match self.members.get(id).and_then(|member| member.progress) {
-            Some(progress) => progress.partial,
-            None => self.state.members.get(id).is_some_and(|record| record.partial),
-        }
+    /// Why an ignored path is not taken.
+    pub fn why_untaken(&self, path: &str) -> Untaken {
+        if self.is_ruled_out(path, false) { Untaken::Ignored } else { Untaken::Unselected }
     }
 
     /// How a member's entry compares with the index.

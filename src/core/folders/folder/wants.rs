@@ -240,6 +240,12 @@ impl Wants {
         reverts.for_each(|want| want.add_holder(holder));
     }
 
+    /// The paths of the changes that holders have offered.
+    pub fn offered(&self) -> impl Iterator<Item = &FolderPath> {
+        let remote = self.all.iter().filter(|(_, want)| want.origin == Origin::Remote);
+        remote.map(|(path, _)| path).chain(self.deferred.keys())
+    }
+
     /// The wants that a member can deliver.
     pub fn held_by(&self, peer: &Holder) -> impl Iterator<Item = (&FolderPath, &Want)> {
         self.all.iter().filter(move |(_, want)| want.holders.contains(peer))

@@ -62,6 +62,8 @@ impl Pair {
             folder: FolderKey::Write([7; 32]).id(),
             index: &self.index,
             progress: Progress::default(),
+            stamps: Stamps::default(),
+            statement: &|_| Statement::default(),
             awaits_rules: false,
             crowded: false,
         };

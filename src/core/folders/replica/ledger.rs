@@ -9,7 +9,7 @@ use super::record::{Condition, StoredEntry};
 use super::{decode, encode};
 use crate::folders::PATHS_MAX;
 use crate::folders::entry::Content;
-use crate::folders::index::FolderPath;
+use crate::folders::index::{FolderPath, digest_of};
 use crate::folders::packed::PackedMap;
 
 /// A log may repeat this many states more than its paths need, before a checkpoint shortens it.
@@ -39,6 +39,13 @@ pub struct Ledger {
     replaced_bytes: u64,
     /// Number of paths whose content is marked as lost.
     lost: usize,
+    digest: u64,
+}
+
+impl Slot {
+    fn digest(&self, path: &str) -> u64 {
+        digest_of(path, &self.stored.entry).rotate_left(self.stored.condition as u32)
+    }
 }
 
 fn short(content: &Content) -> [u8; 8] {
@@ -79,6 +86,11 @@ impl Ledger {
         self.keys.entry(short(content)).or_insert(key);
     }
 
+    /// The digest of an index with the same entries, if all of them are sound.
+    pub fn digest(&self) -> u64 {
+        self.digest
+    }
+
     pub fn count_record(&mut self) {
         self.statements += 1;
     }
@@ -92,6 +104,10 @@ impl Ledger {
             _ => self.slots.insert(path, &encode(slot)),
         };
         let old = old.as_deref().map(slot_of);
+        self.digest = self.digest.wrapping_sub(old.as_ref().map_or(0, |old| old.digest(path)));
+        if slot.stored.condition != Condition::Dropped {
+            self.digest = self.digest.wrapping_add(slot.digest(path));
+        }
         let is_lost = |slot: &Slot| slot.stored.condition == Condition::Lost;
         self.lost =
             self.lost + usize::from(is_lost(slot)) - usize::from(old.as_ref().is_some_and(is_lost));
@@ -125,7 +141,10 @@ impl Ledger {
                 keys.extend(stored.content().map(|content| (short(&content), stored.key)));
             }
         }
-        dropped.iter().for_each(|path| _ = self.slots.remove(path));
+        for path in &dropped {
+            let old = self.slots.remove(path).map_or(0, |old| slot_of(&old).digest(path));
+            self.digest = self.digest.wrapping_sub(old);
+        }
         self.keys = keys;
         self.lost = lost;
         self.statements = self.slots.len();

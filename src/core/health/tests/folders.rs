@@ -115,7 +115,7 @@ fn a_copy_that_is_reported_as_lost_does_not_count_even_after_its_device_has_gone
     for mut world in [World::new(), as_replica(World::new())] {
         let row = &mut world.laptop.folder.row;
         row.totals.files = 7;
-        row.safety.copies = 2;
+        assert_eq!(row.copies(), 2);
         match row.members[0].replica {
             Some(_) => world.nas.alarms = vec![Kind::ReplicaStorage],
             None => world.nas.folder.problems = vec![MISSING],
@@ -125,7 +125,7 @@ fn a_copy_that_is_reported_as_lost_does_not_count_even_after_its_device_has_gone
         world.laptop.restart();
         let mut row = world.laptop.folder.row.clone();
         discount_copies(&mut row, &world.laptop.ledger);
-        assert_eq!((row.safety.copies, row.safety.only_here), (1, 7));
+        assert_eq!((row.copies(), row.safety.only_here), (1, 7));
         world.mute_first(Mute::WhileItLasts);
         world.now_ms += 4 * DAY_MS;
         world.run(50);
@@ -150,4 +150,30 @@ fn a_disk_stays_full_while_the_only_writer_is_off() {
         world.run(7200);
     }
     assert_eq!(world.nas.told, ["+replica-full", "+disk-full"]);
+}
+
+#[test]
+fn a_pause_is_a_problem_after_three_days_also_for_the_other_members() {
+    let mut world = World::new();
+    world.nas.folder.row.paused = true;
+    world.nas.folder.row.paused_ms = Some(world.now_ms);
+    world.now_ms += 2 * DAY_MS;
+    world.run(100);
+    assert_eq!(world.shown(), NOTHING);
+    world.now_ms += DAY_MS;
+    world.run(100);
+    assert_eq!([&world.nas.told, &world.laptop.told], [&["+paused"]; 2]);
+}
+
+#[test]
+fn a_backup_that_is_never_accepted_becomes_a_problem() {
+    let mut world = as_replica(World::new());
+    let replica = world.laptop.folder.row.members[0].replica.as_mut().unwrap();
+    replica.troubles.push(ReplicaTrouble::Failing(Denial::NotAccepted.into()));
+    world.run(100);
+    assert_eq!(world.shown(), NOTHING);
+    world.now_ms += 3 * DAY_MS;
+    world.run(100);
+    assert_eq!(world.laptop.told, ["+no-backup"]);
+    assert_eq!(world.list()[0].finding.text, "its backup has not been accepted for 3 days");
 }

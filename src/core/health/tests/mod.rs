@@ -56,19 +56,20 @@ struct Device {
 impl Device {
     fn new(id: NodeId, other: NodeId) -> Device {
         let member = MemberStatus {
-            id: other,
             presence: Presence::Online,
             writer: true,
             last_contact_ms: None,
             backlog: Some(0),
-            failing: 0,
-            differing: 0,
-            partial: false,
-            legacy: false,
-            replica: None,
+            ..MemberStatus::unknown(other)
         };
         let unread = FolderRow::unread(FOLDER.id(), false);
-        let row = FolderRow { scanned: true, members: vec![member], with: vec![other], ..unread };
+        let row = FolderRow {
+            scanned: true,
+            now_ms: 1,
+            members: vec![member],
+            with: vec![other],
+            ..unread
+        };
         Device {
             id,
             is_on: true,

@@ -8,6 +8,7 @@
 //! pinned in `mail/tests/onion.rs`.
 
 mod browsing;
+mod copies;
 mod files;
 mod folders;
 mod frames;

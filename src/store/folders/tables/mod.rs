@@ -101,6 +101,8 @@ pub(super) enum Item {
     Renames = 20,
     /// Whether the folder is on demand, and its included paths.
     Selection = 21,
+    /// [`FolderState::copies`].
+    Copies = 22,
     /// The rule files, the options for ignoring, and how to recognise private files.
     Privacy = 12,
 }
@@ -193,6 +195,7 @@ impl Tables {
         let safety = self.item(id, Item::Safety)?.unwrap_or_default();
         Ok(FolderState {
             safety,
+            copies: self.item(id, Item::Copies)?.unwrap_or_default(),
             renames: self.item(id, Item::Renames)?.unwrap_or_default(),
             replicas,
             removals,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::paths::Comparison;
 use super::verifying::{Audit, Depth};
-use super::{Purpose, Replica, Replicas};
+use super::{Acceptances, Errand, Purpose, Replica, Replicas};
 use crate::folders::event::Answer;
 use crate::folders::folder::{FolderView, Turn};
 use crate::folders::packed::PackedMap;
@@ -112,6 +112,16 @@ impl Replica {
         }
     }
 
+    /// The user has decided about these changes, and is not asked again once they are here.
+    fn accept_disputed(&mut self, folder: &FolderView) {
+        let mut all = Acceptances::new();
+        let paths = self.comparison.disputed.iter_from("");
+        for slot in paths.filter_map(|item| self.log.ledger.get(&item.path())) {
+            folder.note_early(&slot.stored.entry.version, 0, &mut all);
+        }
+        self.errands.push(Errand::Accept(all));
+    }
+
     pub(super) fn is_asked_to_rekey(&self) -> bool {
         self.commands.iter().any(Waiting::rekeys)
     }
@@ -186,6 +196,9 @@ impl Replica {
             ReplicaCommand::Vouch { accept } => {
                 let condition = if accept { Condition::Sound } else { Condition::Dropped };
                 self.amend_all(|comparison| &comparison.disputed, condition);
+                if accept {
+                    self.accept_disputed(folder);
+                }
             }
         }
     }

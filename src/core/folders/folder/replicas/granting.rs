@@ -91,7 +91,7 @@ impl Replica {
                 changes: Vec::new(),
                 position,
                 base: position.base,
-                digest: folder.index.digest(),
+                digest: self.digest_after(&[], folder),
                 grants: Some(plan),
             };
             self.append_keys(folder, draft, turn);

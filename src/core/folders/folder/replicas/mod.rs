@@ -24,15 +24,18 @@ use std::time::Duration;
 use self::commands::Waiting;
 pub(super) use self::paths::Change;
 use self::paths::Comparison;
+pub(super) use self::reading::Confirmation;
 use self::reading::LogView;
 use self::references::References;
 
 use self::verifying::Audit;
 use self::writing::Outgoing;
+use super::removals::Acceptances;
 use super::{FolderView, Phase, Turn};
 use crate::backoff;
 use crate::folders::Holder;
 use crate::folders::contact::{Sighting, Urgency};
+use crate::folders::copies::{SHORT_DIGEST, Summary};
 use crate::folders::entry::Content;
 use crate::folders::event::Effect;
 use crate::folders::frame::NamedPart;
@@ -72,6 +75,12 @@ pub(super) enum Errand {
     Writer(NodeId),
     /// Its log tells this about a member that is out of reach.
     Heard(NodeId, MemberRecord),
+    /// Such a member has the same index as this device.
+    Equal(NodeId),
+    /// These changes of removed devices are not suspect.
+    Accept(Acceptances),
+    /// A page of its log was read, and whether nothing hints at further records.
+    Read(Summary, bool),
 }
 
 /// The replicas of a folder.
@@ -89,6 +98,10 @@ impl Replicas {
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (NodeId, &Replica)> {
         self.all.iter().map(|(id, replica)| (*id, replica))
+    }
+
+    pub(super) fn get(&self, id: &NodeId) -> Option<&Replica> {
+        self.all.get(id)
     }
 
     pub(super) fn get_mut(&mut self, id: &NodeId) -> Option<&mut Replica> {
@@ -143,6 +156,10 @@ impl Replicas {
             let old = std::mem::replace(&mut replica.pacing, Pacing::new(Budget::REPLICA));
             old.waiting().for_each(|path| replica.comparison.touch(path));
         }
+    }
+
+    pub fn are_pacing(&self) -> bool {
+        self.all.values().any(|replica| replica.pacing.is_active())
     }
 
     /// The next version of a busy file is uploaded at once.
@@ -307,6 +324,8 @@ pub(super) struct Replica {
     /// Whether the log may have records that no job has asked for.
     is_stale: bool,
     poll_at: Time,
+    /// When the last job that reads the log began, Unix milliseconds.
+    asked_ms: u64,
     reading: Retry,
     writing: Retry,
     jobs: BTreeMap<u64, Purpose>,
@@ -335,6 +354,7 @@ impl Replica {
             is_source: false,
             is_stale: true,
             poll_at: Time(0),
+            asked_ms: 0,
             reading: Retry::default(),
             writing: Retry::default(),
             jobs: BTreeMap::new(),
@@ -502,7 +522,15 @@ impl Replica {
                 if purpose == Purpose::Append {
                     self.appended(turn);
                 }
+                let mark = page.summary.head.next;
+                let is_latest = !self.is_stale;
                 self.log_read(folder, *page, turn);
+                let is_known =
+                    self.log.is_at_end && self.log.doubt().is_none() && !self.is_locked(folder);
+                let digest = is_known.then(|| self.log.ledger.digest() & SHORT_DIGEST);
+                let summary =
+                    Summary { mark, digest, heard_ms: turn.unix_ms, ..Summary::default() };
+                self.errands.push(Errand::Read(summary, is_latest));
             }
             (Purpose::Upload { paths, .. }, Ok(Done::Uploaded(results))) => {
                 self.uploaded(folder, paths, results)
@@ -514,6 +542,9 @@ impl Replica {
 
     fn start(&mut self, folder: &FolderView, purpose: Purpose, task: Task, turn: &mut Turn) -> u64 {
         let number = turn.next_number();
+        if matches!(purpose, Purpose::Read | Purpose::Append) {
+            self.asked_ms = turn.unix_ms;
+        }
         self.jobs.insert(number, purpose);
         turn.out.push(Effect::ReplicaJob(Box::new(ReplicaJob {
             number,

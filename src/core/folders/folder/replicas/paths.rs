@@ -10,7 +10,7 @@ use crate::folders::Holder;
 use crate::folders::entry::{Entry, Kind, Verdict};
 use crate::folders::folder::{FolderView, Turn};
 use crate::folders::index::{FolderPath, Row, Seen};
-use crate::folders::member::Priority;
+use crate::folders::member::{Priority, Receipt};
 use crate::folders::packed::PackedMap;
 use crate::folders::replica::ledger::Slot;
 use crate::folders::replica::record::Condition;
@@ -92,6 +92,8 @@ pub(super) struct Comparison {
     pub disputed: PackedMap,
     /// The paths that wait for a member that has them.
     pub lost: PackedMap,
+    /// Its files that this device does not select.
+    pub receipt: Receipt,
     /// The conflict copies that are being fetched, each with the path that waits for it.
     copies: BTreeMap<FolderPath, FolderPath>,
 }
@@ -99,6 +101,7 @@ pub(super) struct Comparison {
 impl Comparison {
     pub fn sweep(&mut self) {
         self.sweep = Some(Sweep::Index("".into()));
+        self.receipt = Receipt::default();
     }
 
     pub fn touch(&mut self, path: &str) {
@@ -277,6 +280,12 @@ impl Replica {
                         .partial_cmp(&row.entry.version)
                         .is_none_or(|order| order.is_le())
             }),
+            // A read-only copy can neither vouch for a state nor add a deletion, and needs neither.
+            Step::Upload(row) if !folder.writes_replicas() => {
+                self.log.ledger.get(path).map_or(row.entry.kind.has_content(), |slot| {
+                    slot.stored.condition == Condition::Lost || slot.stored.entry != row.entry
+                })
+            }
             Step::Absorb(_) | Step::Upload(_) | Step::Lost => true,
             // Until the user decides, this node's file is not the one that a recovery gives.
             Step::Ask => folder
@@ -303,6 +312,15 @@ impl Replica {
         }
         mark(&mut comparison.disputed, path, step == Step::Ask);
         mark(&mut comparison.lost, path, step == Step::Lost);
+        if folder.conditions.is_some_and(|known| known.filter.selection.is_partial()) {
+            let is_left = folder.is_ignored(path, false)
+                && self
+                    .log
+                    .ledger
+                    .get(path)
+                    .is_some_and(|slot| slot.stored.entry.kind.has_content());
+            comparison.receipt.note(path, is_left.then(|| folder.why_untaken(path)), folder.index);
+        }
         if !is_behind {
             self.outgoing.forget_skipped(path);
         }

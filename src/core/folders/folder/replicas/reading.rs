@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Errand, Purpose, Replica, Retry};
+use super::{Acceptances, Errand, Purpose, Replica, Retry};
+use crate::folders::copies::SHORT_DIGEST;
 use crate::folders::event::Effect;
 use crate::folders::folder::{FolderView, Turn};
 use crate::folders::frame::MEMBERS_MAX;
@@ -22,14 +23,27 @@ use crate::mesh::NodeId;
 const POLL_EVERY: Duration = Duration::from_secs(300);
 /// The same in low-power mode.
 const LOW_POWER_POLL_EVERY: Duration = Duration::from_secs(6 * 3_600);
+const ANSWERED_WITHIN_MS: u64 = 600_000;
 
 /// What a record says about its writer's index.
 #[derive(Debug)]
-pub(super) struct Confirmation {
+pub(in crate::folders::folder) struct Confirmation {
     pub digest: u64,
-    number: u64,
+    pub number: u64,
     /// The time by this node's clock.
-    at_ms: u64,
+    pub at_ms: u64,
+}
+
+impl Confirmation {
+    /// A writer that has more to upload sets all upper bits of its digest.
+    pub(super) fn digest_of(index: u64, is_finished: bool) -> u64 {
+        if is_finished { index } else { index | !SHORT_DIGEST }
+    }
+
+    /// Whether the replica had all of the writer's index after this record.
+    pub fn is_finished(&self) -> bool {
+        self.digest | SHORT_DIGEST != u64::MAX
+    }
 }
 
 /// What the log has said so far.
@@ -42,6 +56,10 @@ pub(super) struct LogView {
     pub was_read: bool,
     /// Where a gap has ended, because of which it is read from its oldest record.
     gap_end: Option<u64>,
+    /// Whether a device that is not trusted has written a state, and whether the log is therefore
+    /// read from its oldest record.
+    has_suspects: bool,
+    traces_suspects: bool,
     /// The last record that only this node's copy had.
     lacking: Option<u64>,
     /// The user has given up the unreadable records before this number.
@@ -119,7 +137,9 @@ impl Replica {
             let task = Task::Read {
                 from: self.log.position,
                 seen: self.memo.seen,
-                with_history: self.log.gap_end.is_some() || self.needs_old_keys(),
+                with_history: self.log.gap_end.is_some()
+                    || self.log.traces_suspects
+                    || self.needs_old_keys(),
                 audits: self.audit.is_some(),
                 code: self.code().filter(|_| self.log.position.is_none()),
             };
@@ -193,10 +213,23 @@ impl Replica {
         if !records.is_empty() && self.writing.error.is_none() {
             self.writing = Retry::default();
         }
+        // This device may have slept since the answer.
+        let has_slept = turn.unix_ms.saturating_sub(self.asked_ms) > ANSWERED_WITHIN_MS;
+        let answered_ms = if has_slept { self.asked_ms } else { turn.unix_ms };
+        let mut early = Acceptances::new();
         for record in records {
-            let at_ms = turn.unix_ms.saturating_sub(summary.now_ms.saturating_sub(record.at_ms));
+            let at_ms = answered_ms.saturating_sub(summary.now_ms.saturating_sub(record.at_ms));
+            for (_, stored) in record.content.changes.iter() {
+                let version = &stored.entry.version;
+                folder.note_early(
+                    version,
+                    at_ms.max(record.at_ms).max(version.latest()),
+                    &mut early,
+                );
+            }
             self.follow_record(folder, record, at_ms);
         }
+        self.errands.extend((!early.is_empty()).then_some(Errand::Accept(early)));
         self.log.lacking = self.log.lacking.max(lacking);
         if self.log.position.replace(position).is_none_or(|old| old.base < position.base) {
             // A checkpoint with a gap may have repeated any of the earlier states.
@@ -223,6 +256,12 @@ impl Replica {
         if !position.is_whole() && self.log.gap_end.is_none() && !self.is_locked(folder) {
             self.restart(turn);
             self.log.gap_end = Some(position.whole_from);
+            return;
+        }
+        let has_history = self.log.traces_suspects || self.log.gap_end.is_some();
+        if self.log.has_suspects && !has_history && summary.first < summary.base {
+            self.restart(turn);
+            self.log.traces_suspects = true;
             return;
         }
         if !std::mem::replace(&mut self.log.was_read, true) {
@@ -258,7 +297,13 @@ impl Replica {
         for (path, mut stored) in content.changes.into_vec() {
             let revives =
                 may_revive && folder.index.get(&path).is_none() && !folder.is_ignored(&path, false);
-            if stored.condition == Condition::Sound && (!is_trusted || revives) {
+            // It is early only if the clocks of the replica, the signer and this node all say so.
+            let written_ms = at_ms.max(record.at_ms).max(stored.entry.version.latest());
+            let is_vouched = is_trusted || folder.trusted_signer_at(&signer, written_ms)
+// A checkpoint repeats what has been there before.
+|| self.log.ledger.get(&path).is_some_and(|slot| slot.stored == stored);
+            self.log.has_suspects |= !is_vouched;
+            if stored.condition == Condition::Sound && (!is_vouched || revives) {
                 stored.condition = Condition::Unvouched;
             }
             self.log.ledger.set(&path, &Slot { number, stored }, record.at_ms);
@@ -267,6 +312,11 @@ impl Replica {
                 self.comparison.touch(&path);
             }
         }
+    }
+
+    /// The last record of each trusted writer.
+    pub fn confirmations(&self) -> &BTreeMap<NodeId, Confirmation> {
+        &self.log.confirmations
     }
 
     /// A writer that is out of reach has everything, if its last record has the digest of this index.
@@ -282,7 +332,8 @@ impl Replica {
             let before = folder.state.members.get(id).copied().unwrap_or_default();
             let mut record = before;
             // What the member has said on a link since then counts more.
-            if last.digest == digest && last.at_ms >= record.last_contact_ms {
+            if (last.digest ^ digest) & SHORT_DIGEST == 0 && last.at_ms >= record.last_contact_ms {
+                self.errands.push(Errand::Equal(*id));
                 record.backlog = Some(0);
                 record.changes = changes;
             }

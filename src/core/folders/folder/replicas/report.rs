@@ -1,6 +1,7 @@
 //! Describes the replicas of a folder, for people and for the next run.
 
 use super::{Replica, Replicas};
+use crate::folders::copies::Intake;
 use crate::folders::folder::{FolderView, Phase};
 use crate::folders::index::FolderPath;
 use crate::folders::packed::PackedMap;
@@ -51,6 +52,27 @@ impl Replicas {
         let is_known = replica.log.is_at_end && !replica.is_unsure(folder, self.is_touched());
         (is_known && replica.comparison.behind.len() <= LISTED_MAX)
             .then(|| replica.comparison.lacking())
+    }
+
+    /// How much of a replica is here once the wants are done. None unless its log is read up to
+    /// this length, and the puller knows all its changes.
+    pub(in crate::folders::folder) fn intake(
+        &self,
+        replica: &Replica,
+        length: u64,
+        folder: &FolderView,
+    ) -> Option<Intake> {
+        let Replica { log, comparison, .. } = replica;
+        let is_compared = replica.is_ready()
+            && !self.is_touched()
+            && comparison.incoming() == 0
+            && log.position.is_some_and(|position| position.head.next >= length);
+        let has_more = log.doubt().is_some()
+            || replica.is_locked(folder)
+            || !comparison.disputed.is_empty()
+            || !comparison.lost.is_empty();
+        is_compared
+            .then(|| if has_more { Intake::Unfinished } else { comparison.receipt.intake(0) })
     }
 
     /// What the next run must know about them.
@@ -195,9 +217,7 @@ impl Replica {
             && self.reading.error.is_none();
         let Replica { memo, outgoing, .. } = self;
         MemberStatus {
-            id: self.id,
             presence,
-            writer: false,
             last_contact_ms: memo
                 .contact
                 .map(|(at_ms, _)| if presence == Presence::Online { unix_ms } else { at_ms }),
@@ -205,9 +225,7 @@ impl Replica {
                 .known_backlog(folder, is_touched)
                 .filter(|count| *count > 0 || is_certain),
             failing: outgoing.unfitting.len() as u64,
-            differing: 0,
-            partial: false,
-            legacy: false,
+
             replica: Some(ReplicaStatus {
                 name: self.name_of(folder),
                 summary: memo.contact.map(|(_, summary)| summary),
@@ -216,6 +234,7 @@ impl Replica {
                 needs_code: self.obstacle(folder) == Some(ReplicaError::ExposedCode),
                 troubles: self.troubles_of(folder),
             }),
+            ..MemberStatus::unknown(self.id)
         }
     }
 }

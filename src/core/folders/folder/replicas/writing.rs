@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::paths::{LARGE_BYTES, Step};
-use super::{Errand, Purpose, Replica, Retry};
+use super::{Confirmation, Errand, Purpose, Replica, Retry};
 use crate::folders::event::FileState;
 use crate::folders::folder::{FolderView, Turn};
 use crate::folders::index::FolderPath;
@@ -306,18 +306,26 @@ impl Replica {
             || outgoing.checkpoint.is_some()
             || self.owes_confirmation(folder)
         {
-            let draft = Draft {
-                changes: changes.list,
-                position,
-                base,
-                digest: folder.index.digest(),
-                grants: None,
-            };
+            let digest = self.digest_after(&changes.list, folder);
+            let draft = Draft { changes: changes.list, position, base, digest, grants: None };
             self.outgoing.appending = (next, false);
             self.start(folder, Purpose::Append, Task::Append(draft), turn);
         } else if !self.is_writing() && self.audit.is_none() {
             self.writing = Retry::default();
         }
+    }
+
+    /// The digest for a record with these changes.
+    pub(super) fn digest_after(&self, changes: &[PathChange], folder: &FolderView) -> u64 {
+        let behind = &self.comparison.behind;
+        let is_last = |(path, stored): &&PathChange| {
+            behind.get(path).is_some()
+                && folder.index.get(path).is_some_and(|row| row.entry == stored.entry)
+        };
+        let is_finished = self.comparison.is_done()
+            && behind.len() <= changes.len()
+            && behind.len() == changes.iter().filter(is_last).count();
+        Confirmation::digest_of(folder.index.digest(), is_finished)
     }
 
     /// Appends a key record, which begins a checkpoint if one is due.

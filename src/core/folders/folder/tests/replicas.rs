@@ -30,7 +30,7 @@ fn listed() -> (Bench, Replicas) {
 
 /// Links the replica, and returns the number of the job that reads its log; none if none begins.
 fn read(bench: &mut Bench, replicas: &mut Replicas) -> Option<u64> {
-    bench.peers.insert(NAS, Peer::new(true, true, true, true, true));
+    bench.peers.insert(NAS, Peer { history: true, replicas: true, ..Peer::default() });
     bench.turn(|folder, turn| {
         let touched = replicas.take_touched();
         let replica = replicas.get_mut(&NAS).unwrap();

@@ -2,6 +2,7 @@
 //! are rolled back, disks fail and are unmounted, clocks jump, and people change files and ignore rules meanwhile.
 //!
 //! `world` drives the cores, `store` models the disk, `people` and `accidents` act, and `laws` judges by the `ledger`.
+//! In the `mixtures`, the `oracle` also compares what each machine says with the disks.
 //!
 //! A test has 100 seeds, or fewer with replicas; `src/core/tests/seeds` says which of them run.
 //! `KITH_SIM_TRACE=1` prints every event.
@@ -9,6 +10,8 @@
 mod accidents;
 mod laws;
 mod ledger;
+mod mixtures;
+mod oracle;
 mod people;
 mod replica;
 mod replica_storms;

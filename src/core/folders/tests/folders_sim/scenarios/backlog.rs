@@ -43,6 +43,7 @@ impl Receiver {
             sharing: false,
             deltas: false,
             removals: false,
+            copies: false,
             replicas: false,
             relayed: false,
         });

@@ -5,6 +5,7 @@ mod applications;
 mod backlog;
 mod backup;
 mod causality;
+mod copies;
 mod deletions;
 mod greetings;
 mod low_power;

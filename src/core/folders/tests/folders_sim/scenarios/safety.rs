@@ -1,6 +1,7 @@
 //! What would be lost if a device died now.
 
-use kith_folders::folders::safety::{Safety, SafetyMemo};
+use kith_folders::folders::copies::CopiesMemo;
+use kith_folders::folders::safety::Safety;
 use kith_folders::mesh::access::FolderRole;
 
 use super::replicas::{apart, play};
@@ -22,10 +23,10 @@ impl World {
     }
 
     /// Restarts a machine with another memo than it has saved.
-    fn restart_with(&mut self, i: usize, memo: SafetyMemo) {
+    fn restart_with(&mut self, i: usize, memo: CopiesMemo) {
         self.crash(i, 0);
         self.machines[i].store.sync();
-        self.machines[i].store.db.state.safety = memo;
+        self.machines[i].store.db.state.copies = memo;
         self.boot(i);
         self.wait();
     }
@@ -34,13 +35,14 @@ impl World {
 #[test]
 fn a_change_is_only_here_until_a_member_has_it_and_keeps_its_age() {
     play(members(2), |world| {
-        let safe = Safety { copies: 2, ..Safety::default() };
+        let safe = Safety::default();
+        assert_eq!([0, 1].map(|i| world.row(i).copies()), [2, 2]);
         assert_eq!([&world.safety(0), &world.safety(1)], [&safe; 2]);
         world.crash(1, 0);
         world.write(0, "new");
         world.wait();
         let exposed = world.safety(0);
-        assert_eq!((exposed.copies, exposed.only_here), (1, 1));
+        assert_eq!((world.row(0).copies(), exposed.only_here), (1, 1));
         assert_eq!(exposed.only_here_paths, ["new"]);
         world.write(0, "new");
         world.wait();
@@ -58,11 +60,11 @@ fn changes_that_a_crash_or_an_older_version_has_not_noted_are_found_with_their_a
     play(members(2), |world| {
         world.crash(1, 0);
         world.wait();
-        let outdated = world.machines[0].store.db.state.safety.clone();
+        let outdated = world.machines[0].store.db.state.copies.clone();
         world.write(0, "new");
         world.wait();
         let exposed = world.safety(0);
-        for memo in [outdated, SafetyMemo::default()] {
+        for memo in [outdated, CopiesMemo::default()] {
             world.restart_with(0, memo);
             assert_eq!(world.safety(0), exposed);
         }
@@ -70,15 +72,16 @@ fn changes_that_a_crash_or_an_older_version_has_not_noted_are_found_with_their_a
 }
 
 #[test]
-fn a_partial_member_proves_nothing_but_its_own_changes_are_not_only_here() {
+fn a_partial_member_confirms_exactly_the_files_that_it_has() {
     play(members(2), |world| {
         world.exclude(1, "d");
         world.wait();
         world.write(0, "d/new");
+        world.write(0, "ours");
         world.write(1, "theirs");
         world.wait();
-        assert_eq!(world.safety(0).only_here_paths, ["d/new"]);
-        assert_eq!([0, 1].map(|i| world.safety(i).copies), [1, 1]);
+        assert_eq!(world.safety(0).only_here_paths, ["d/a", "d/e/a", "d/new"]);
+        assert_eq!([0, 1].map(|i| world.row(i).copies()), [1, 1]);
         assert_eq!(world.safety(1).only_here, 0);
     });
 }
@@ -87,7 +90,7 @@ fn a_partial_member_proves_nothing_but_its_own_changes_are_not_only_here() {
 fn everything_is_only_here_without_another_member() {
     let mut world = synced(1, members(1));
     let alone = world.safety(0);
-    assert_eq!((alone.copies, alone.only_here, alone.only_here_paths.len()), (1, 6, 6));
+    assert_eq!((world.row(0).copies(), alone.only_here, alone.only_here_paths.len()), (1, 6, 6));
     world.restart(0);
     world.wait();
     assert_eq!(world.safety(0), alone);
@@ -156,7 +159,7 @@ fn the_backup_of_a_busy_folder_advances() {
 #[test]
 fn a_backup_ages_while_its_replica_is_gone_also_across_restarts_and_upgrades() {
     play(apart(1), |world| {
-        assert_eq!((world.backup_age_s(0), world.safety(0).copies), (0, 2));
+        assert_eq!((world.backup_age_s(0), world.row(0).copies()), (0, 2));
         world.set_replica_down(0, true);
         world.wait();
         world.write(0, "new");
@@ -166,7 +169,7 @@ fn a_backup_ages_while_its_replica_is_gone_also_across_restarts_and_upgrades() {
         world.wait();
         assert_eq!(world.safety(0), exposed);
         assert!(world.backup_age_s(0) >= 90);
-        world.restart_with(0, SafetyMemo::default());
+        world.restart_with(0, CopiesMemo::default());
         assert_eq!(world.safety(0).only_here_paths, ["new"]);
         assert!(world.safety(0).backups[0].since_ms <= exposed.backups[0].since_ms);
         world.set_replica_down(0, false);

@@ -70,7 +70,12 @@ impl Db {
 
     pub fn write(&mut self, write: Write) {
         match write {
-            Write::State(state) => self.state = *state,
+            Write::State(state) => {
+                // A part of the evidence holds only while the daemon runs.
+                let bytes = postcard::to_stdvec(&state.copies).unwrap();
+                self.state =
+                    FolderState { copies: postcard::from_bytes(&bytes).unwrap(), ..*state };
+            }
             Write::Row(path, RowUpdate::Put(row), at_ms) => {
                 let fate = if row.kind().is_live() { Fate::Replaced } else { Fate::Deleted };
                 self.put(path, row, fate, false, at_ms);

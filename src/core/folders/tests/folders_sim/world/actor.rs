@@ -61,6 +61,7 @@ impl World {
 
     /// Stops a machine. The last `lost` writes to its database may be undone.
     pub fn crash(&mut self, i: usize, lost: usize) {
+        self.note_crash(i);
         let machine = &mut self.machines[i];
         // Rows that were still waiting for the disk are lost in any case.
         let core = machine.core.take();
@@ -165,7 +166,11 @@ impl World {
     }
 
     pub fn tell(&mut self, i: usize, event: Event) {
+        self.note_event(i, &event);
         let machine = &mut self.machines[i];
+        if matches!(event, Event::Open(_) | Event::Pause(_)) {
+            machine.conversations.clear();
+        }
         if let Event::Conditions { conditions, .. } = &event
             && machine.filter.as_ref().is_none_or(|(epoch, _)| *epoch < conditions.epoch)
         {
@@ -200,6 +205,7 @@ impl World {
         {
             self.task(at, i, Task::Wake);
         }
+        self.check_claims(i);
         for effect in out {
             self.log(format_args!("  {i}: {effect:?}"));
             self.check_effect(i, &effect);

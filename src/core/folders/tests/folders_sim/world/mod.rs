@@ -25,6 +25,7 @@ use kith_folders::mesh::seeded_rng::SeededRng;
 pub use self::relay::Relay;
 use crate::accidents::{Backup, Step};
 use crate::ledger::Ledger;
+use crate::oracle::{Knowledge, Told};
 use crate::replica::Replica;
 use crate::store::{Db, Store};
 use crate::tree::{MOUNT, Submount};
@@ -65,6 +66,8 @@ pub struct Setup {
     pub replica_damages: usize,
     /// Whether members never reach each other.
     pub apart: bool,
+    /// Whether content takes so long that transfers are often interrupted.
+    pub slow_lines: bool,
 }
 
 /// A kind of disk operation.
@@ -101,7 +104,7 @@ pub enum Task {
 /// What comes over a link.
 #[derive(Debug)]
 pub enum Message {
-    Frame(FolderFrame),
+    Frame(FolderFrame, Told),
     /// The last byte of a requested part.
     Whole(u64),
     /// The sender closes the link.
@@ -137,6 +140,8 @@ pub struct Machine {
     pub receive_only: bool,
     pub reads_only: bool,
     pub legacy: bool,
+    /// Whether it reports without statements, like version 0.5.
+    pub is_older: bool,
     pub paused: bool,
     pub left: bool,
     /// Whether it runs, but is cut off from the relay.
@@ -163,6 +168,8 @@ pub struct Machine {
     pub forgot_at: Option<u64>,
     /// When the last progress report of each other machine arrived.
     pub heard_at: BTreeMap<usize, u64>,
+    /// The machines whose greeting it has accepted, which it shows by sending a digest.
+    pub conversations: BTreeSet<usize>,
     pub access: Arc<Access>,
     /// The saved offers.
     pub shares: ShareBook,
@@ -191,6 +198,10 @@ pub struct World {
     pub machines: Vec<Machine>,
     pub replicas: Vec<Replica>,
     pub ledger: Ledger,
+    /// Present if the oracle checks the claims.
+    pub knowledge: Option<Knowledge>,
+    /// Time that has passed on all clocks without being simulated.
+    pub skipped_ms: u64,
     /// Whether frames and notices are lost, and scans are slow.
     pub stormy: bool,
     pub answers: BTreeMap<u64, Result<Answer, Refusal>>,
@@ -257,6 +268,8 @@ impl World {
             now: 0,
             setup,
             ledger: Ledger::default(),
+            knowledge: None,
+            skipped_ms: 0,
             stormy: false,
             answers: BTreeMap::new(),
             outcomes: BTreeMap::new(),
@@ -285,7 +298,7 @@ impl World {
 
     /// The wall clock of a machine.
     pub fn unix_ms(&self, i: usize) -> u64 {
-        (BEGIN_MS + self.now / 1_000).saturating_add_signed(self.machines[i].skew_ms)
+        self.true_ms().saturating_add_signed(self.machines[i].skew_ms)
     }
 
     /// The status of the folder on a machine; none if it is not open.

@@ -13,6 +13,7 @@ use kith_folders::pieces::frame::Reject;
 use kith_folders::wire::bounded::Text;
 
 use super::{DEVICES, FIRST_REPLICA, KEY, Message, Next, SECOND, World, id_of, replica_id};
+use crate::oracle::Told;
 
 pub(super) fn pair(a: usize, b: usize) -> (usize, usize) {
     (a.min(b), a.max(b))
@@ -39,7 +40,7 @@ impl World {
     }
 
     /// All machines soon learn that one has come or gone.
-    pub(super) fn spread_graph(&mut self) {
+    pub fn spread_graph(&mut self) {
         for i in self.all() {
             let at = self.now + self.rng.below(SECOND / 8);
             self.at(at, Next::Graph(i));
@@ -100,6 +101,7 @@ impl World {
         let history = !self.machines[a].legacy && !self.machines[b].legacy;
         for (i, other) in [(a, b), (b, a)] {
             let peer = id_of(other);
+            self.machines[i].conversations.remove(&other);
             self.machines[i].open.retain(|(from, _)| *from != other);
             let relayed = self.setup.relay.is_some();
             // A legacy machine greets every peer. `send_frame` adds the folder id.
@@ -112,6 +114,8 @@ impl World {
                 deltas: history,
                 removals: history,
                 replicas: false,
+                copies: history && !self.machines[a].is_older && !self.machines[b].is_older,
+
                 relayed,
             };
             self.tell(i, if up { linked } else { Event::LinkDown { peer } });
@@ -126,6 +130,9 @@ impl World {
             }
             frame => frame,
         };
+        if matches!(frame, FolderFrame::Digest { .. }) {
+            self.machines[from].conversations.insert(to);
+        }
         let new = matches!(
             frame,
             FolderFrame::Synced { .. }
@@ -139,7 +146,8 @@ impl World {
         );
         assert!(!new || !self.machines[to].legacy, "member {to} does not know {frame:?}");
         if matches!(frame, FolderFrame::Nope { .. }) || !self.mishap(50) {
-            self.send(from, to, Message::Frame(frame));
+            let told = self.told_by(from, &frame);
+            self.send(from, to, Message::Frame(frame, told));
         }
     }
 
@@ -154,9 +162,11 @@ impl World {
         assert!(is_old || !self.machines[to].legacy, "member {to} does not know {frame:?}");
         self.machines[from].open.insert((to, request));
         if self.mishap(50) {
-            self.send(to, from, Message::Frame(FolderFrame::Nope { request, why: Reject::Busy }));
+            let busy = FolderFrame::Nope { request, why: Reject::Busy };
+            self.send(to, from, Message::Frame(busy, Told::default()));
         } else if !self.machines[to].stalled {
-            self.send(from, to, Message::Frame(frame));
+            let told = self.told_by(from, &frame);
+            self.send(from, to, Message::Frame(frame, told));
         }
     }
 
@@ -165,7 +175,8 @@ impl World {
         if self.relay.closing.contains(&(from, to)) {
             return;
         }
-        let delay = 100 + self.rng.below(30_000);
+        let is_slow = self.setup.slow_lines && matches!(message, Message::Whole(_));
+        let delay = 100 + self.rng.below(if is_slow { SECOND } else { 30_000 });
         let Some((epoch, last)) = self.links.get_mut(&pair(from, to)) else { return };
         *last = (*last).max(self.now + delay) + 1;
         let (epoch, at) = (*epoch, *last);
@@ -180,19 +191,23 @@ impl World {
         match message {
             Message::Bye => self.link(from, to, false),
             _ if self.relay.closing.contains(&(to, from)) => {}
-            Message::Frame(FolderFrame::Release)
+            Message::Frame(FolderFrame::Release, _)
                 if self.relay.streams.contains(&pair(from, to)) =>
             {
                 self.tell(to, Event::ReleasedInUse { peer });
             }
-            Message::Frame(frame) => {
+            Message::Frame(frame, told) => {
+                self.hear(from, to, told);
+                if matches!(frame, FolderFrame::Gone { .. } | FolderFrame::Leave { .. }) {
+                    self.machines[to].conversations.remove(&from);
+                }
                 if let Some(recorded) = &mut self.machines[to].recorded {
                     recorded.push(frame.clone());
                 }
                 if let FolderFrame::Nope { request, .. } = frame {
                     self.machines[to].open.remove(&(from, request));
                 }
-                if matches!(frame, FolderFrame::Status { .. }) {
+                if matches!(frame, FolderFrame::Status { .. } | FolderFrame::Report { .. }) {
                     self.machines[to].heard_at.insert(from, self.now);
                 }
                 self.tell(to, Event::FromPeer { peer, frame });

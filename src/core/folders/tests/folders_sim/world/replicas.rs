@@ -51,7 +51,7 @@ impl World {
 
     /// What a clock that is right shows.
     pub fn true_ms(&self) -> u64 {
-        BEGIN_MS + self.now / 1_000
+        BEGIN_MS + self.skipped_ms + self.now / 1_000
     }
 
     pub fn replica_number(&self, id: &NodeId) -> Option<usize> {
@@ -83,6 +83,8 @@ impl World {
                 deltas: true,
                 removals: true,
                 replicas: true,
+                copies: true,
+
                 relayed,
             },
         );
@@ -124,7 +126,10 @@ impl World {
                 at += self.replica_delay();
                 self.task(at, i, Task::Converse(r, epoch, job));
             }
-            Effect::CancelReplicaJob(number) => _ = self.machines[i].replica_jobs.remove(&number),
+            Effect::CancelReplicaJob(number) => {
+                self.machines[i].replica_jobs.remove(&number);
+                self.note_cancelled(i, number);
+            }
             Effect::NeedLink { peer }
             | Effect::CloseLink { peer }
             | Effect::Send { peer, frame: FolderFrame::Release } => {
@@ -138,7 +143,11 @@ impl World {
     }
 
     fn replica_delay(&mut self) -> u64 {
-        let most = if self.mishap(10) { 2 * SECOND } else { 30_000 };
+        let most = if self.mishap(if self.setup.slow_lines { 3 } else { 10 }) {
+            2 * SECOND
+        } else {
+            30_000
+        };
         100 + self.rng.below(most)
     }
 
@@ -172,6 +181,9 @@ impl World {
         let after = replica.summary();
         if (before.head, before.damaged_ms) != (after.head, after.damaged_ms) {
             self.announce_replica(r);
+        }
+        if !is_cancelled {
+            self.note_job(i, r, job.number);
         }
         let ended = Event::ReplicaJobEnded {
             folder: KEY.id(),

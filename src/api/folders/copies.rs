@@ -1,0 +1,79 @@
+//! Whether a copy of a folder is complete, as JSON, and the route that precedes a stop.
+
+use std::time::Duration;
+
+use actix_web::web;
+use serde::{Deserialize, Serialize};
+
+use crate::actors::messages::FlushFolders;
+use crate::api::common::answers::{Answer, answer, ask_patiently};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::Failure;
+use crate::api::operation::operations;
+use crate::folders::copies::Completeness;
+use crate::mesh::view::View;
+
+/// How long a flush waits for the members.
+const FLUSH_TIME: Duration = Duration::from_secs(8);
+
+operations! {
+    /// Sends the files that change often at once, and waits up to eight seconds for that
+    ///
+    /// `kith stop` calls this first.
+    flush_folders: post "/api/v1/folders/flush" -> FoldersFlushed, patient;
+        [tag = "files"] 200 "what is still only on this device";
+}
+
+/// Response to `POST folders/flush`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct FoldersFlushed {
+    /// A line for each shared folder with files that are only here. Untrusted text until it is
+    /// escaped.
+    pub left: Vec<String>,
+}
+
+/// What is known about a copy of a folder.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct FolderCopy {
+    /// Whether it is complete.
+    pub state: CopyState,
+    /// If it is, when that was last confirmed, Unix milliseconds; none while it is being confirmed
+    /// all the time.
+    pub as_of_ms: Option<u64>,
+    /// Otherwise, the reason. Untrusted text until it is escaped.
+    pub why: Option<String>,
+}
+
+/// Whether a copy is complete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum CopyState {
+    /// It has all that this device has heard of.
+    Complete,
+    /// Something is missing.
+    Incomplete,
+    /// There is no evidence either way.
+    #[serde(other)]
+    Unknown,
+}
+
+impl FolderCopy {
+    pub(super) fn of(copy: Completeness, now_ms: u64, view: &View) -> FolderCopy {
+        let (state, as_of_ms) = match copy {
+            Completeness::Complete { as_of_ms } => (CopyState::Complete, Some(as_of_ms)),
+            Completeness::Lacks(_) => (CopyState::Incomplete, None),
+            Completeness::Unknown(_) => (CopyState::Unknown, None),
+        };
+        let why = copy.reason().map(|reason| reason.describe(&|id| view.name(&id)));
+        FolderCopy { state, as_of_ms: as_of_ms.filter(|ms| (1..now_ms).contains(ms)), why }
+    }
+}
+
+async fn flush_folders(context: web::Data<ApiContext>) -> Answer<FoldersFlushed> {
+    let message = FlushFolders { within: FLUSH_TIME };
+    let left = ask_patiently(&context, "folders", &context.services.flush_folders, message).await?;
+    answer(FoldersFlushed { left: left.map_err(|why| Failure::refused("cannot flush", why))? })
+}

@@ -1,0 +1,66 @@
+//! Says which files have no other copy, before a device stops, leaves a folder or is removed.
+
+use std::time::Duration;
+
+use crate::api::folders::Folder;
+use crate::api::op;
+use crate::api::shapes::HexId;
+use crate::cli::client::Client;
+use crate::cli::letters::print_note;
+use crate::text::quantity;
+
+/// A daemon that hangs must still be stopped.
+const FLUSH_AWAITED: Duration = Duration::from_secs(10);
+
+/// Has the daemon send its paced files, and says what is left.
+pub fn before_stop(client: &Client) {
+    match client.within(FLUSH_AWAITED).call(&op::flush_folders()) {
+        Ok(done) => done.left.iter().for_each(|line| print_note(&format!("warning: {line}"))),
+        // An older daemon lacks the route. Any other logs what is left when it stops.
+        Err(error) => log::debug!("cannot flush the folders: {}", error.in_short()),
+    }
+}
+
+/// Warns of the files that would lose their last copy, or their last other one, with these devices.
+pub fn before_removal(client: &Client, removed: &[HexId]) {
+    match client.call(&op::folders()) {
+        Ok(all) => {
+            let costs = all.folders.iter().flat_map(|folder| cost_of_removal(folder, removed));
+            costs.for_each(|cost| print_note(&format!("warning: {cost}")));
+        }
+        Err(error) => {
+            print_note(&format!("warning: cannot check the folders: {}", error.in_short()))
+        }
+    }
+}
+
+fn cost_of_removal(folder: &Folder, removed: &[HexId]) -> Vec<String> {
+    let name = &folder.name;
+    let (going, staying): (Vec<_>, Vec<_>) =
+        folder.members.iter().partition(|member| removed.contains(&member.id));
+    let last = going.iter().filter(|member| {
+        member.copied_to.as_ref().is_some_and(|ids| ids.iter().all(|id| removed.contains(id)))
+    });
+    let mut costs = Vec::from_iter(
+        last.map(|member| format!("{} may have the last copy of files in {name}", member.label)),
+    );
+    if !going.is_empty() && folder.files > 0 && !staying.iter().any(|one| one.has_local_files) {
+        costs.push(format!("files in {name} may then be only on this device"));
+    }
+    costs
+}
+
+/// What the members of a folder lose when this device leaves it.
+pub fn cost_of_leaving(folder: &Folder) -> Option<String> {
+    let safety = folder.safety.as_ref().filter(|_| !folder.members.is_empty())?;
+    match safety.only_here_paths.first() {
+        Some(first) => Some(format!(
+            "this device has the last copy of {}, such as {first}; the members do not get them",
+            quantity(safety.only_here, "file")
+        )),
+        None if folder.paused || folder.stopped.is_some() => {
+            Some("it was not syncing, so this device may have the last copy of some files".into())
+        }
+        None => None,
+    }
+}

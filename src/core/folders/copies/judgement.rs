@@ -1,0 +1,269 @@
+//! The one place that decides whether a copy is complete.
+
+use super::{Intake, Reason, Unpublished};
+use crate::folders::status::{FolderRow, MemberStatus, Presence};
+use crate::mesh::NodeId;
+
+/// Whether a copy has the files that it should have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Completeness {
+    /// It has all that this device has heard of.
+    Complete {
+        /// When the holders that this rests on were last heard.
+        as_of_ms: u64,
+    },
+    /// Something is missing.
+    Lacks(Reason),
+    /// There is no evidence either way.
+    Unknown(Reason),
+}
+
+impl Completeness {
+    fn of(reasons: &[Reason], as_of_ms: u64) -> Completeness {
+        match (reasons.iter().find(|reason| reason.is_certain()), reasons.first()) {
+            (Some(reason), _) => Completeness::Lacks(*reason),
+            (None, Some(reason)) => Completeness::Unknown(*reason),
+            (None, None) => Completeness::Complete { as_of_ms },
+        }
+    }
+
+    /// None if the copy is complete.
+    pub fn reason(self) -> Option<Reason> {
+        match self {
+            Completeness::Complete { .. } => None,
+            Completeness::Lacks(reason) | Completeness::Unknown(reason) => Some(reason),
+        }
+    }
+}
+
+/// The state of a folder on this device, in one word.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Activity {
+    /// The user has paused it.
+    Paused,
+    /// It has stopped.
+    Missing,
+    /// Local changes wait for the user.
+    Held,
+    /// Changes of others are not here yet, or may not be.
+    Syncing,
+    /// Local changes are being read.
+    Scanning,
+    /// No member is connected.
+    Alone,
+    /// It has all that it selects.
+    UpToDate,
+}
+
+impl Unpublished {
+    fn reason(self, on: Option<NodeId>) -> Option<Reason> {
+        let saves = self.since_ms.map(|_| Reason::Unpublished(on));
+        saves.or(self.is_unreadable.then_some(Reason::Unreadable(on)))
+    }
+}
+
+impl FolderRow {
+    /// Whether this device has all that it selects of the others' changes.
+    pub fn received(&self) -> Completeness {
+        Completeness::of(&self.unreceived(), self.heard_ms())
+    }
+
+    /// Whether this device has the whole folder.
+    pub fn own_copy(&self) -> Completeness {
+        let mut reasons = Vec::from_iter(self.stopped.as_ref().map(|_| Reason::Halted(None)));
+        if !self.holds.is_empty() || self.local.replacing > 0 {
+            reasons.push(Reason::Differs(None));
+        }
+        reasons.extend(self.unreceived());
+        for MemberStatus { id, observed, .. } in &self.members {
+            reasons.extend((observed.intake == Intake::Selected).then_some(Reason::Partial(None)));
+            reasons.extend(observed.summary.unpublished.reason(Some(*id)));
+        }
+        Completeness::of(&reasons, self.heard_ms())
+    }
+
+    /// Whether a member or replica has the whole folder.
+    pub fn copy_on(&self, holder: &MemberStatus) -> Completeness {
+        let mut reasons = self.unconfirmed(holder);
+        for other in self.members.iter().filter(|other| other.id != holder.id) {
+            reasons.extend(other.observed.summary.unpublished.reason(Some(other.id)));
+            if self.awaits_first_word(other)
+                || !other.observed.is_copied_to(&holder.id, &holder.observed)
+            {
+                reasons.push(Reason::Unvouched(holder.id, other.id));
+            }
+        }
+        let strangers = self.members.iter().flat_map(|other| &other.observed.strangers);
+        reasons.extend(strangers.map(|id| Reason::Unvouched(holder.id, *id)));
+        Completeness::of(&reasons, holder.observed.summary.heard_ms)
+    }
+
+    /// Whether a member or replica has all files that are on this device.
+    pub fn is_confirmed_by(&self, holder: &MemberStatus) -> bool {
+        self.unconfirmed(holder).is_empty()
+    }
+
+    /// The other holders that are known to have all files of this one. None stands for this device.
+    pub fn copies_of(&self, holder: &MemberStatus) -> Vec<Option<NodeId>> {
+        let observed = &holder.observed;
+        if observed.intake == Intake::Unheard && self.is_new
+            || holder.differing > 0
+            || observed.summary.unpublished.reason(None).is_some()
+        {
+            return Vec::new();
+        }
+        let others = self.members.iter().filter(|other| {
+            other.id != holder.id
+                && self.is_confirmed_by(other)
+                && observed.is_copied_to(&other.id, &other.observed)
+        });
+        let is_here =
+            !observed.intake.leaves_files() && self.stopped.is_none() && self.holds.is_empty();
+        others.map(|other| Some(other.id)).chain(is_here.then_some(None)).collect()
+    }
+
+    /// Whether saves of this device have yet to reach a holder that is online.
+    pub fn is_sending(&self) -> bool {
+        let is_reading = self.scanning || self.unpublished.since_ms.is_some();
+        let mut online = self.members.iter().filter(|one| one.presence == Presence::Online);
+        online.any(|holder| is_reading || holder.backlog > Some(holder.failing))
+    }
+
+    /// Number of copies that are known to be complete, this device and replicas included.
+    pub fn copies(&self) -> u32 {
+        let all = self.members.iter().map(|holder| self.copy_on(holder)).chain([self.own_copy()]);
+        all.filter(|copy| copy.reason().is_none()).count() as u32
+    }
+
+    /// Its state in one word.
+    pub fn activity(&self) -> Activity {
+        if self.paused {
+            Activity::Paused
+        } else if self.stopped.is_some() {
+            Activity::Missing
+        } else if !self.holds.is_empty() {
+            Activity::Held
+        } else if self.scanned && self.wanted > 0 {
+            Activity::Syncing
+        } else if !self.scanned || self.scanning || !self.busy.is_empty() {
+            Activity::Scanning
+        } else if self.with.is_empty() {
+            Activity::Alone
+        } else if self.unreceived().is_empty() {
+            Activity::UpToDate
+        } else {
+            Activity::Syncing
+        }
+    }
+
+    /// Why a wait for these holders is not over. An empty list stands for all.
+    pub fn pending(&self, chosen: &[NodeId]) -> Vec<Reason> {
+        let mut reasons = Vec::new();
+        reasons.extend((self.paused || self.stopped.is_some()).then_some(Reason::Halted(None)));
+        reasons.extend((!self.scanned || self.scanning).then_some(Reason::Scanning));
+        reasons.extend((!self.holds.is_empty()).then_some(Reason::Differs(None)));
+        reasons.extend((self.wanted > 0).then_some(Reason::Wanted(self.wanted as u64)));
+        for holder in &self.members {
+            let is_named = chosen.contains(&holder.id);
+            if !is_named && !chosen.is_empty() {
+                reasons.extend(self.untaken(holder).filter(|reason| reason.is_certain()));
+                continue;
+            }
+            reasons.extend(self.untaken(holder));
+            // A file that is saved all the time must not make the wait endless.
+            reasons.extend(unsent_saves(holder).filter(|_| !holder.observed.has_flushed));
+            let behind = self.behind(holder).filter(|_| !self.receive_only);
+            // Others write to a replica while this device is away.
+            let must_answer = is_named && (self.receive_only || holder.replica.is_some());
+            let offline = (must_answer && !is_answering(holder)).then_some(holder.id);
+            reasons.extend(behind.or(offline.map(Reason::Offline)));
+        }
+        let mut sources = self.members.iter().filter(|one| one.writer || one.replica.is_some());
+        if self.receive_only && chosen.is_empty() && !sources.any(is_answering) {
+            reasons.push(Reason::NoSource);
+        }
+        reasons
+    }
+
+    /// The read-only copies with files that no writer is going to deliver, and their numbers.
+    pub fn orphans(&self) -> impl Iterator<Item = (NodeId, u64)> {
+        let mut sources = self.members.iter().filter(|one| one.writer || one.replica.is_some());
+        let may_come = self.receive_only
+            || self.wanted > 0
+            || sources.any(|one| one.presence != Presence::Offline && self.untaken(one).is_some());
+        self.members.iter().filter_map(move |holder| match holder.observed.intake {
+            Intake::Orphans(count) if !may_come => Some((holder.id, count)),
+            _ => None,
+        })
+    }
+
+    /// All reasons against [`FolderRow::received`].
+    pub fn unreceived(&self) -> Vec<Reason> {
+        let mut reasons = Vec::from_iter((self.now_ms == 0).then_some(Reason::Scanning));
+        reasons.extend((self.wanted > 0).then_some(Reason::Wanted(self.wanted as u64)));
+        let holders = self.members.iter();
+        reasons.extend(holders.filter_map(|holder| self.untaken(holder).or(unsent_saves(holder))));
+        reasons
+    }
+
+    fn untaken(&self, holder: &MemberStatus) -> Option<Reason> {
+        let is_under_way =
+            holder.presence == Presence::Online || holder.observed.delivered.is_some();
+        match holder.observed.intake {
+            // `Reason::Wanted` says so.
+            _ if is_under_way && self.wanted > 0 => None,
+            Intake::Selected | Intake::All => {
+                holder.observed.strangers.first().copied().map(Reason::Uncompared)
+            }
+            Intake::Unheard if !self.awaits_first_word(holder) => None,
+            Intake::Unheard | Intake::Unfinished => Some(Reason::Uncompared(holder.id)),
+            Intake::Lacks(count) => Some(Reason::Missing(holder.id, count)),
+            Intake::Orphans(count) => Some(Reason::Orphans(holder.id, count)),
+        }
+    }
+
+    /// For a device that has just joined, any holder may be the one with the files.
+    fn awaits_first_word(&self, holder: &MemberStatus) -> bool {
+        self.is_new && holder.observed.intake == Intake::Unheard
+    }
+
+    /// Why a holder is not known to have what it selects of this device's changes.
+    fn behind(&self, holder: &MemberStatus) -> Option<Reason> {
+        match holder.backlog {
+            None => Some(Reason::Unreported(holder.id)),
+            Some(1..) => Some(Reason::Behind(holder.id)),
+            Some(0) => holder.observed.is_silent(self.now_ms).then_some(Reason::Silent(holder.id)),
+        }
+    }
+
+    fn unconfirmed(&self, holder: &MemberStatus) -> Vec<Reason> {
+        let there = Some(holder.id);
+        let is_older = holder.observed.summary.mark == 0;
+        let partial = if is_older { Reason::Older(holder.id) } else { Reason::Partial(there) };
+        let reasons = [
+            (holder.presence == Presence::Stopped || holder.is_failing)
+                .then_some(Reason::Halted(there)),
+            // An older version does not say whether its local changes only add files.
+            (holder.differing > 0 && (holder.lacks_files || is_older))
+                .then_some(Reason::Differs(there)),
+            self.behind(holder).or(holder.lacks_files.then_some(partial)),
+            self.unpublished.reason(None),
+        ];
+        reasons.into_iter().flatten().collect()
+    }
+
+    /// When this device last heard of any holder.
+    fn heard_ms(&self) -> u64 {
+        let times = self.members.iter().map(|holder| holder.observed.summary.heard_ms);
+        times.filter(|ms| *ms > 0).max().unwrap_or(self.now_ms)
+    }
+}
+
+fn unsent_saves(holder: &MemberStatus) -> Option<Reason> {
+    holder.observed.summary.unpublished.since_ms.map(|_| Reason::Unpublished(Some(holder.id)))
+}
+
+/// Whether a holder is connected and has reported, if its version can.
+fn is_answering(holder: &MemberStatus) -> bool {
+    holder.presence == Presence::Online && (holder.backlog.is_some() || holder.legacy)
+}

@@ -1,0 +1,111 @@
+//! Follows up to when each replica has the whole folder.
+
+use std::time::Duration;
+
+use super::{Copies, Saving};
+use crate::folders::copies::{Intake, PathRanges};
+use crate::folders::folder::replicas::{Replica, Replicas};
+use crate::folders::folder::{FolderView, Turn};
+use crate::folders::safety::Backup;
+use crate::mesh::NodeId;
+
+/// The pause after going through what the replicas lack, for each path.
+const PAUSE_PER_PATH: Duration = Duration::from_millis(1);
+
+impl Copies {
+    pub(super) fn follow_backups(&mut self, folder: &FolderView, replicas: &Replicas, turn: &Turn) {
+        let known = std::mem::take(&mut self.memo.backups);
+        let may_compare = self.compare_at <= turn.now;
+        for (id, replica) in replicas.iter() {
+            let old = known.iter().find(|backup| backup.replica == id).copied();
+            let mut backup = old.unwrap_or_else(|| first_backup(id, replica, turn.unix_ms));
+            if is_current(replica, folder, replicas) {
+                if self.memo.exposure.lacks_files(&id, folder.index) {
+                    self.saving = self.saving.max(Saving::Soon);
+                }
+                self.has_all(id);
+                self.confirm(&mut backup, turn.unix_ms, turn.unix_ms, folder);
+            } else if may_compare
+                && replica.is_answering(folder)
+                && let Some(paths) = replicas.lacking(replica, folder)
+            {
+                self.compare_at =
+                    self.compare_at.max(turn.now) + PAUSE_PER_PATH * paths.len() as u32;
+                let mut lacking = PathRanges::default();
+                paths.iter().for_each(|(path, ms)| lacking.insert(path, *ms, folder.index));
+                self.memo.exposure.lacking.insert(id, lacking);
+                let until_ms = paths.iter().map(|(_, ms)| *ms).fold(turn.unix_ms, u64::min);
+                if until_ms > backup.since_ms {
+                    let saves = paths.iter().map(|(path, _)| saved_ms(path, folder));
+                    self.confirm(&mut backup, until_ms, saves.fold(until_ms, u64::min), folder);
+                }
+            }
+            self.memo.backups.push(backup);
+        }
+    }
+
+    pub(super) fn backups(
+        &self,
+        folder: &FolderView,
+        replicas: &Replicas,
+        now_ms: u64,
+    ) -> Vec<Backup> {
+        let mut backups = self.memo.backups.clone();
+        for backup in &mut backups {
+            if replicas.get(&backup.replica).is_some_and(|one| is_current(one, folder, replicas)) {
+                self.confirm(backup, now_ms, now_ms, folder);
+            }
+        }
+        backups
+    }
+
+    /// A replica has all that was in the index at one time, and all that was saved before another.
+    /// For the files that are not here, others must vouch.
+    fn confirm(&self, backup: &mut Backup, until_ms: u64, saved_ms: u64, folder: &FolderView) {
+        let all = &self.memo.observations;
+        let Some(replica) = all.get(&backup.replica) else { return };
+        let others = || all.iter().filter(|(id, _)| **id != backup.replica);
+        let is_whole = others().all(|(_, one)| {
+            one.is_copied_to(&backup.replica, replica)
+                && one.strangers.is_empty()
+                && !(self.memo.is_new && one.intake == Intake::Unheard)
+        });
+        if is_whole {
+            let vouchers = others().filter(|(_, one)| one.intake.leaves_files());
+            let heard = vouchers.map(|(id, one)| match folder.members.contains_key(id) {
+                true => until_ms,
+                false => one.summary.heard_ms,
+            });
+            let saves = others().map(|(_, one)| one.summary.unpublished).chain([self.unpublished]);
+            let limits = saves.filter_map(|saves| saves.since_ms).chain(heard.max());
+            let confirmed_ms = Some(limits.fold(saved_ms, u64::min)).filter(|ms| *ms > 0);
+            backup.confirmed_ms = confirmed_ms.max(backup.confirmed_ms.map(|ms| ms.min(until_ms)));
+            backup.since_ms = until_ms;
+        } else if let Some(told_ms) = replica.backup_ms {
+            // In a busy folder, a replica is always a little behind the members, which is no fault.
+            backup.since_ms = backup.since_ms.max(told_ms.min(until_ms));
+        }
+    }
+}
+
+/// When the state of a path was saved; 0 if another device did that, whose clock may differ.
+fn saved_ms(path: &str, folder: &FolderView) -> u64 {
+    let own = folder.index.get(path).filter(|row| row.entry.version.is_by(folder.me) == Some(true));
+    own.and_then(|row| u64::try_from(row.entry.modified_ns / 1_000_000).ok()).unwrap_or(0)
+}
+
+/// Whether a replica is known to have all of the index now.
+fn is_current(replica: &Replica, folder: &FolderView, replicas: &Replicas) -> bool {
+    replica.is_answering(folder) && replicas.backlog(replica, folder) == Some(0)
+}
+
+/// A replica that is new, or that an older version has last talked to.
+fn first_backup(id: NodeId, replica: &Replica, unix_ms: u64) -> Backup {
+    let memo = replica.memo();
+    let contact_ms = memo.backlog.and(memo.contact).map(|(at_ms, _)| at_ms.min(unix_ms));
+    Backup {
+        replica: id,
+        confirmed_ms: contact_ms.filter(|_| matches!(memo.backlog, Some((0, _)))),
+        since_ms: contact_ms.unwrap_or(unix_ms),
+    }
+}

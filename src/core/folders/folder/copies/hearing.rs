@@ -1,0 +1,234 @@
+//! Turns what members say, and what the logs of replicas show, into observations.
+
+use super::{Copies, Saving};
+use crate::folders::copies::{Intake, Note, SHORT_DIGEST, SLACK_MS, Statement, Summary};
+use crate::folders::folder::replicas::{Confirmation, Replicas};
+use crate::folders::folder::{FolderView, Turn};
+use crate::folders::index::Index;
+use crate::folders::member::Member;
+use crate::mesh::NodeId;
+
+/// A link that ends this long after its last frame may have been dead during a sleep.
+const LINK_QUIET_MAX_MS: u64 = 10 * 60_000;
+
+impl Copies {
+    /// A member has sent the digest of its index.
+    pub fn compared(&mut self, id: NodeId, digest: u64, member: &Member, unix_ms: u64) {
+        let summary = &mut self.observation(id).summary;
+        summary.heard_ms = unix_ms;
+        if !member.makes_statements {
+            *summary = Summary {
+                digest: Some(digest & SHORT_DIGEST),
+                changed_ms: summary.changed_ms,
+                heard_ms: unix_ms,
+                ..Summary::default()
+            };
+        }
+    }
+
+    /// A member has sent entries. Its statement comes first, unless it makes none or that is lost.
+    pub fn entries(&mut self, id: NodeId, member: &Member, unix_ms: u64) {
+        if !member.makes_statements || member.progress.is_none_or(|theirs| theirs.unsent == 0) {
+            self.observation(id).surprise(unix_ms);
+        }
+    }
+
+    /// A conversation has ended.
+    pub fn parted(&mut self, id: &NodeId, is_unfinished: bool, unix_ms: u64) {
+        let Some(one) = self.memo.observations.get_mut(id) else { return };
+        if is_unfinished {
+            one.delivered = None;
+        } else if unix_ms.abs_diff(one.summary.heard_ms) < LINK_QUIET_MAX_MS {
+            one.summary.heard_ms = unix_ms;
+        }
+    }
+
+    /// A member has reported without a statement. It then confirms either all files or none.
+    pub fn reported(&mut self, id: NodeId, member: &Member, index: &Index, unix_ms: u64) {
+        let Some(progress) = member.progress else { return };
+        let one = self.observation(id);
+        one.summary.heard_ms = unix_ms;
+        let is_partial = progress.partial || progress.differing > 0;
+        let was_partial = std::mem::replace(&mut one.is_incomplete, is_partial);
+        if member.has_delivered() {
+            one.delivered = Some(member.receipt.intake(one.dismissed));
+            self.memo.is_new &= progress.partial || progress.wanted > 0;
+        } else if progress.unsent > 0 {
+            one.reopen();
+        }
+        if is_partial && !was_partial {
+            self.memo.exposure.doubt(id, unix_ms);
+        } else if !is_partial && progress.wanted == 0 {
+            self.memo.exposure.reported(id, &[], member.unconfirmed(), index, unix_ms);
+        }
+    }
+
+    /// A member has made a statement. Returns whether it has dropped files since its last one.
+    pub fn stated(
+        &mut self,
+        id: NodeId,
+        statement: &Statement,
+        folder: &FolderView,
+        replicas: &mut Replicas,
+    ) -> bool {
+        let Some(member) = folder.members.get(&id) else { return false };
+        let unix_ms = statement.summary.heard_ms;
+        let flush = self.flush;
+        let one = self.observation(id);
+        let intake = member.has_delivered().then(|| member.receipt.intake(one.dismissed));
+        // Another member may have passed on a later one.
+        if statement.summary.mark >= one.summary.mark {
+            one.update(statement.summary);
+            one.delivered = intake.or(one.delivered);
+            one.copied_to.extend(copies_of(statement, folder, replicas));
+        }
+        one.is_incomplete = statement.is_incomplete;
+        let lacked = statement.notes.iter().filter(|note| note.intake.leaves_files());
+        one.strangers = lacked.map(|note| note.id).filter(|id| id != folder.me).collect();
+        one.has_flushed |= flush > 0 && statement.flushed == flush;
+        let unconfirmed = member.unconfirmed().filter(|_| statement.has_rest);
+        one.has_named_gaps = unconfirmed.is_some();
+        let earlier = one.dropped_at.replace(statement.dropped_at);
+        let has_dropped = earlier.is_some_and(|mark| mark != statement.dropped_at);
+        if has_dropped {
+            self.memo.exposure.doubt(id, unix_ms);
+        }
+        let gaps = Vec::from_iter(statement.gaps.iter().map(|(start, end)| (&**start, &**end)));
+
+        if self.memo.exposure.reported(id, &gaps, unconfirmed, folder.index, unix_ms) {
+            self.saving = self.saving.max(Saving::Soon);
+        }
+        self.memo.is_new &= statement.is_new || intake.is_none();
+        let copies = copies_of(statement, folder, replicas);
+        for note in statement.notes.iter().filter(|note| note.id != id) {
+            if note.id == *folder.me {
+                // A higher mark refutes what the members wrongly believe, as after a rollback.
+                if (note.summary.mark, note.summary.changed_ms) > (self.memo.mark, None) {
+                    self.memo.mark = note.summary.mark.saturating_add(1);
+                }
+                continue;
+            }
+            if self.take_note(note) {
+                replicas.refresh(Some(&note.id));
+            }
+            if let Some(one) = self.memo.observations.get_mut(&note.id)
+                && note.intake == Intake::All
+                && note.summary.includes(&one.summary)
+            {
+                one.copied_to.extend(copies.iter().chain([&id]));
+                one.inherit(intake.unwrap_or_default());
+            }
+        }
+        has_dropped
+    }
+
+    /// Returns whether it is news.
+    fn take_note(&mut self, note: &Note) -> bool {
+        let Some(one) = self.memo.observations.get_mut(&note.id) else { return false };
+        one.backup_ms = note.backup_ms.max(one.backup_ms);
+        let is_news = one.intake == Intake::Unheard || note.summary.is_after(&one.summary);
+        if is_news {
+            one.update(note.summary);
+        } else if note.summary.heard_ms > one.summary.heard_ms.saturating_add(SLACK_MS)
+            && note.summary.includes(&one.summary)
+        {
+            one.summary.heard_ms = note.summary.heard_ms;
+        }
+        if let (Intake::Unfinished, Intake::Lacks(_)) = (one.intake, note.intake) {
+            one.intake = note.intake;
+        }
+        is_news
+    }
+
+    /// A holder is known to have all of this index, although it has not said so here.
+    pub fn has_all(&mut self, id: NodeId) {
+        self.memo.exposure.lacking.insert(id, Default::default());
+    }
+
+    pub fn confirms_all(&self, id: &NodeId, index: &Index) -> bool {
+        !self.memo.exposure.lacks_files(id, index)
+    }
+
+    /// A member is about to remove a file.
+    pub fn frees(&mut self, id: &NodeId, path: &str, index: &Index, unix_ms: u64) {
+        if let Some(lacking) = self.memo.exposure.lacking.get_mut(id) {
+            lacking.insert(path, unix_ms, index);
+        }
+    }
+
+    /// A page of a replica's log was read. `is_latest`: whether nothing hints at further records.
+    pub fn read(&mut self, id: NodeId, mut summary: Summary, is_latest: bool) {
+        let known = self.observation(id).summary;
+        if summary.mark < known.mark && !is_latest {
+            return;
+        }
+        if summary.mark < known.mark {
+            // It has lost records.
+            self.memo.observations.values_mut().for_each(|one| _ = one.copied_to.remove(&id));
+            self.memo.exposure.doubt(id, summary.heard_ms);
+        } else if summary.mark == known.mark {
+            summary.digest = summary.digest.or(known.digest);
+        }
+        self.observation(id).update(summary);
+    }
+
+    pub(super) fn follow_replicas(
+        &mut self,
+        folder: &FolderView,
+        replicas: &Replicas,
+        turn: &Turn,
+    ) {
+        for (id, replica) in replicas.iter().filter(|(id, _)| replicas.is_source(id)) {
+            let one = self.observation(id);
+            let intake = replicas.intake(replica, one.summary.mark, folder);
+            one.delivered = intake.or(one.delivered);
+            for (writer, record) in replica.confirmations() {
+                if !folder.members.contains_key(writer) && record.at_ms <= turn.unix_ms {
+                    self.follow_writer((writer, record), id, intake, folder);
+                }
+            }
+        }
+    }
+
+    /// A writer's last record shows what it had then, and whether the replica has all of that.
+    fn follow_writer(
+        &mut self,
+        (id, record): (&NodeId, &Confirmation),
+        replica: NodeId,
+        intake: Option<Intake>,
+        folder: &FolderView,
+    ) {
+        let Some(one) = self.memo.observations.get_mut(id) else { return };
+        let known = one.summary;
+        let logged = Summary {
+            changed_ms: Some(record.at_ms),
+            digest: Some(record.digest & SHORT_DIGEST),
+            heard_ms: record.at_ms,
+            ..known
+        };
+        let follows_record = one.record.is_some_and(|(on, number, digest)| {
+            on == replica && number < record.number && Some(digest) == known.digest
+        });
+        if logged.is_like(&known) {
+            one.summary.heard_ms = known.heard_ms.max(record.at_ms);
+        } else if follows_record || record.at_ms > known.heard_ms.saturating_add(SLACK_MS) {
+            one.update(logged);
+        } else {
+            return;
+        }
+        one.record = Some((replica, record.number, record.digest & SHORT_DIGEST));
+        // An older version never says that it has more to upload.
+        let has_met = folder.state.members.get(id).is_some_and(|one| one.last_contact_ms > 0);
+        if record.is_finished() {
+            one.copied_to.extend((known.mark > 0 || !has_met).then_some(replica));
+            one.inherit(intake.unwrap_or_default());
+            self.memo.is_new &= intake.is_none();
+        }
+    }
+}
+
+/// The holders that have all of a member's files.
+fn copies_of(statement: &Statement, folder: &FolderView, replicas: &Replicas) -> Vec<NodeId> {
+    let ids = statement.notes.iter().filter(|note| note.has_all).map(|note| note.id);
+    ids.filter(|id| folder.is_member(id) || replicas.get(id).is_some()).collect()
+}
