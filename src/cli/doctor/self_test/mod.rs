@@ -5,6 +5,7 @@ mod node;
 mod steps;
 mod system;
 
+use std::fs;
 use std::io::{self, IsTerminal};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -26,6 +27,8 @@ use crate::text::size;
 
 /// Maximum duration of one step. The whole test usually takes a few seconds.
 const STEP_TIMEOUT: Duration = Duration::from_secs(25);
+/// Windows can keep files open for a moment after their process has ended.
+const RELEASED_WITHIN: Duration = Duration::from_secs(2);
 /// With less free space, a full disk could look like a broken one.
 const SPACE_MIN: u64 = 8 << 20;
 
@@ -108,9 +111,9 @@ fn scratch(dir: &Path) -> io::Result<TempDir> {
 }
 
 fn remove(dir: TempDir) -> Option<Check> {
-    dir.close()
-        .err()
-        .map(|error| warning("cleanup", format!("cannot delete the test files: {error}"), ""))
+    let removed = eventually(RELEASED_WITHIN, || Ok(fs::remove_dir_all(dir.path()).is_ok()));
+    let error = removed.and_then(|is_gone| if is_gone { Ok(()) } else { dir.close() }).err()?;
+    Some(warning("cleanup", format!("cannot delete the test files: {error}"), ""))
 }
 
 fn on_disk(dir: &Path, checks: fn(&Path) -> io::Result<Vec<Check>>) -> Vec<Check> {
