@@ -9,6 +9,7 @@ use qrcode::{EcLevel, QrCode};
 use super::args::{Flags, InviteArgs, Limit};
 use super::client::{Client, Reply};
 use super::error::{CliError, Exit};
+use super::folders::last_copies::before_removal;
 use super::members::{prompt, succession};
 use super::terminal_style::{TerminalStyle, print, print_aside};
 use super::{daemon, table};
@@ -45,6 +46,10 @@ pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<
     if let Some((before, replacement)) = before.zip(invitation.replacement) {
         let after = client.call(&op::list_members())?;
         let old = invitation.terms.as_ref().and_then(|terms| terms.replaces.as_deref());
+        if !replacement.keeps_old {
+            let replaced = before.members.iter().filter(|one| Some(one.name.as_str()) == old);
+            before_removal(&client, &Vec::from_iter(replaced.map(|one| one.id)));
+        }
         beside += &succession::outlook(old.unwrap_or_default(), replacement, &before, &after);
     }
     if style.is_for_people() {

@@ -103,3 +103,13 @@ fn leaving_says_that_the_members_lose_files_and_a_rejoin_gets_them_from_a_read_o
     let left = laptop.try_folder(&["leave", "notes"]);
     assert!(left.stderr.contains("the last copy of 3 files"), "{left:?}");
 }
+
+#[test]
+#[ignore = "full: slow"]
+fn a_wait_for_one_device_names_the_folders_that_it_lacks() {
+    let [desk, _nas] = sharing(["desk", "nas"]);
+    desk.sh("mkdir taxes; echo x >taxes/return");
+    desk.folder(&["add", "taxes"]);
+    let waited = desk.try_folder(&["wait", "--for", "nas"]);
+    assert!(waited.stderr.contains("taxes: it is not shared"), "{waited:?}");
+}

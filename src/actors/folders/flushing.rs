@@ -67,7 +67,7 @@ impl Handler<FlushFolders> for Folders {
     fn handle(&mut self, message: FlushFolders, ctx: &mut Context<Self>) -> Self::Result {
         let (caller, later) = Caller::new();
         self.take_notices(ctx);
-        let paced = self.core.paced(self.now());
+        let paced = self.core.paced();
         self.handle_event(Event::Flush, ctx);
         Flush { paced, until: self.now() + message.within, caller }.await_members(self, ctx);
         later

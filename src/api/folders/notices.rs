@@ -14,7 +14,7 @@ use crate::folders::problem::FolderProblem;
 use crate::folders::replica::protocol::{Denial, ReplicaError};
 use crate::folders::replica::status::ReplicaTrouble;
 use crate::folders::sharing::directory_name;
-use crate::folders::status::{HoldReason, Stop};
+use crate::folders::status::{HoldReason, Presence, Stop};
 
 use super::copies::CopyState;
 use crate::folders::FolderRow;
@@ -255,6 +255,16 @@ pub(super) fn notices(folder: &Folder, problems: &[FolderProblem]) -> Vec<Folder
         let text = "an admin has made it read-only for this device; changes made here stay here";
         all.push(FolderNotice::info(NoticeKind::ReadOnly, text.into(), Vec::new()));
     }
+    let is_reader = |member: &MemberProgress| member.access() == FolderAccess::ReadOnly;
+    if folder.receive_only
+        && folder.ticket == folder.read_ticket
+        && !folder.members.is_empty()
+        && folder.members.iter().all(is_reader)
+    {
+        let text = "no member is known that can change it; to work on its files again, wait until all are \
+                    here, leave the folder, and add its directory as a new one";
+        all.push(FolderNotice::info(NoticeKind::ReadOnly, text.into(), Vec::new()));
+    }
     // An excluded node cannot revert anything, because no member delivers the files.
     let excluded = folder.restriction == Some(FolderAccess::Excluded);
     if folder.receive_only && folder.local_changes > 0 && !excluded {
@@ -285,7 +295,16 @@ pub(super) fn doubts(row: &FolderRow, view: &View) -> Vec<FolderNotice> {
         Reason::Orphans(..) => row.orphans().next().is_none(),
         _ => true,
     });
-    let texts = own.chain(others).map(|reason| reason.describe(&|id| view.name(&id)));
+    let unread = row.members.iter().filter_map(|member| match member.presence {
+        Presence::Paused => Some(Reason::Halted(Some(member.id))),
+        _ => member
+            .observed
+            .summary
+            .unpublished
+            .is_unreadable
+            .then_some(Reason::Unreadable(Some(member.id))),
+    });
+    let texts = own.chain(others).chain(unread).map(|reason| reason.describe(&|id| view.name(&id)));
     texts.map(|text| FolderNotice::info(NoticeKind::Incomplete, text, Vec::new())).collect()
 }
 

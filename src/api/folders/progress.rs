@@ -8,7 +8,7 @@ use crate::folders::copies::Reason;
 use crate::mesh::NodeId;
 use crate::store::folders::SKIPPED_MAX;
 use crate::text::program::KITH;
-use crate::text::{ITEMS_NAMED, first_few};
+use crate::text::{ITEMS_NAMED, first_few, quantity};
 
 /// Why a wait cannot succeed without the user.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -138,6 +138,10 @@ pub(super) fn warnings(folder: &Folder, chosen: &[HexId]) -> Vec<String> {
             _ => first_few(&folder.left_out),
         };
         warnings.push(format!("not synced: {files}"));
+    }
+    if let Some(safety) = folder.safety.as_ref().filter(|safety| safety.only_here > 0) {
+        warnings
+            .push(format!("no other device has confirmed {}", quantity(safety.only_here, "file")));
     }
     let confirmed = members(folder, chosen).into_iter().filter(|member| member.backlog == Some(0));
     warnings

@@ -6,6 +6,7 @@ use crate::api::folders::Folder;
 use crate::api::op;
 use crate::api::shapes::HexId;
 use crate::cli::client::Client;
+use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
 use crate::text::quantity;
 
@@ -16,7 +17,8 @@ const FLUSH_AWAITED: Duration = Duration::from_secs(10);
 pub fn before_stop(client: &Client) {
     match client.within(FLUSH_AWAITED).call(&op::flush_folders()) {
         Ok(done) => done.left.iter().for_each(|line| print_note(&format!("warning: {line}"))),
-        // An older daemon lacks the route. Any other logs what is left when it stops.
+        Err(error) if matches!(error.exit(), Exit::TimedOut | Exit::Internal) => unchecked(&error),
+        // An older daemon lacks the route. Any other refusal also ends the command itself.
         Err(error) => log::debug!("cannot flush the folders: {}", error.in_short()),
     }
 }
@@ -28,10 +30,12 @@ pub fn before_removal(client: &Client, removed: &[HexId]) {
             let costs = all.folders.iter().flat_map(|folder| cost_of_removal(folder, removed));
             costs.for_each(|cost| print_note(&format!("warning: {cost}")));
         }
-        Err(error) => {
-            print_note(&format!("warning: cannot check the folders: {}", error.in_short()))
-        }
+        Err(error) => unchecked(&error),
     }
+}
+
+fn unchecked(error: &CliError) {
+    print_note(&format!("warning: cannot check the folders: {}", error.in_short()));
 }
 
 fn cost_of_removal(folder: &Folder, removed: &[HexId]) -> Vec<String> {
@@ -44,7 +48,12 @@ fn cost_of_removal(folder: &Folder, removed: &[HexId]) -> Vec<String> {
     let mut costs = Vec::from_iter(
         last.map(|member| format!("{} may have the last copy of files in {name}", member.label)),
     );
-    if !going.is_empty() && folder.files > 0 && !staying.iter().any(|one| one.has_local_files) {
+    if !going.is_empty() && (folder.paused || folder.stopped.is_some()) {
+        costs.push(format!("{name} is not syncing here, so it is unknown who has its last copies"));
+    } else if !going.is_empty()
+        && folder.files > 0
+        && !staying.iter().any(|one| one.has_local_files)
+    {
         costs.push(format!("files in {name} may then be only on this device"));
     }
     costs
@@ -58,8 +67,8 @@ pub fn cost_of_leaving(folder: &Folder) -> Option<String> {
             "this device has the last copy of {}, such as {first}; the members do not get them",
             quantity(safety.only_here, "file")
         )),
-        None if folder.paused || folder.stopped.is_some() => {
-            Some("it was not syncing, so this device may have the last copy of some files".into())
+        None if folder.paused || folder.stopped.is_some() || !folder.left_out.is_empty() => {
+            Some("not all files were read, so this device may have the last copy of some".into())
         }
         None => None,
     }

@@ -119,7 +119,7 @@ pub fn leave(client: &Client, folder: &str) -> Result<(), CliError> {
     if let Some(cost) = super::last_copies::cost_of_leaving(&found) {
         print_note(&format!("warning: {cost}"));
     }
-    for replica in found.replicas() {
+    for replica in found.replicas().filter(|replica| replica.last_contact_ms.is_some()) {
         print_note(&format!(
             "their backup on the encrypted replica {} has ended; it keeps what it has, so keep its recovery code",
             replica.label

@@ -39,6 +39,8 @@ const LOW_POWER_COMPARE_EVERY: Duration = Duration::from_secs(6 * 3600);
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 /// How often a member that has not confirmed everything is asked again, in case a report was lost.
 const PROBE_EVERY: Duration = Duration::from_secs(10);
+/// How long a member may take to say that it has saves to publish. It may have gone off unnoticed.
+const FLUSH_AWAITED: Duration = Duration::from_secs(2);
 /// How long a node that has just joined waits for a member's ignore rules before it names its own files.
 const RULES_AWAITED: Duration = Duration::from_secs(3);
 
@@ -86,6 +88,8 @@ pub(super) struct Stamps {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Flushes {
     pub ours: u64,
+    /// When that was first sent.
+    asked_at: Time,
     pub theirs: u64,
     /// The last of theirs that is fulfilled.
     pub done: u64,
@@ -347,6 +351,17 @@ impl Member {
         self.has_answered()
             && self.unsent() == 0
             && self.progress.is_some_and(|theirs| theirs.unsent == 0)
+    }
+
+    /// Asks the member to publish its saves, unless the number is 0.
+    pub fn ask_to_flush(&mut self, number: u64, now: Time) {
+        if self.makes_statements && std::mem::replace(&mut self.flushes.ours, number) != number {
+            self.flushes.asked_at = now;
+        }
+    }
+
+    pub fn is_flush_awaited(&self, now: Time) -> bool {
+        self.flushes.ours > 0 && now.since(self.flushes.asked_at) < FLUSH_AWAITED
     }
 
     /// The stamps of our last report.

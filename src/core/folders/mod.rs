@@ -185,8 +185,8 @@ impl Folders {
     }
 
     /// The folders with files that have changed recently, and whose next version may wait.
-    pub fn paced(&self, now: Time) -> Vec<FolderId> {
-        self.folders.iter().filter(|(_, folder)| folder.is_pacing(now)).map(|(id, _)| *id).collect()
+    pub fn paced(&self) -> Vec<FolderId> {
+        self.folders.iter().filter(|(_, folder)| folder.is_pacing()).map(|(id, _)| *id).collect()
     }
 
     /// Whether parts of files are requested.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::filter::RULES_FILE;
 use super::index::{FolderPath, below, is_within};
 use super::pacing::{Budget, Pacing};
 use super::scan::{Notice, ScanReport, Scope, Target};
@@ -408,9 +409,15 @@ impl Schedule {
             || !self.moving.is_empty()
     }
 
+    /// Somebody waits for the latest saves. Any scan also shows whether the root is still there.
+    pub fn flush(&mut self, now: Time) {
+        self.pacing.release_all(now);
+        self.resume(RULES_FILE.into(), Notice::default(), now);
+    }
+
     /// Whether the files whose wait is over have been read, unless they are written without a pause.
     pub fn has_caught_up(&self, now: Time) -> bool {
-        let may_rest = !self.moving.is_empty() && now.since(self.resumed_at) < BUSY_AFTER;
+        let may_rest = !self.moving.is_empty() && self.awaits_rest(now);
         self.pacing.next_due().is_none_or(|at| at > now)
             && (!self.is_reading_paths() || self.paths_read_at > self.resumed_at)
             && self.large.is_empty()
@@ -418,10 +425,19 @@ impl Schedule {
             && !may_rest
     }
 
+    /// Whether a file is being written.
+    pub fn is_moving(&self) -> bool {
+        !self.moving.is_empty()
+    }
+
+    fn awaits_rest(&self, now: Time) -> bool {
+        now.since(self.resumed_at) < BUSY_AFTER + 2 * MOVING_AFTER
+    }
+
     /// If saves wait to be read for more than a moment, the time up to which all have been read.
     pub fn unread_since(&mut self, now: Time) -> Option<Time> {
         let moving = self.moving.values().map(|moving| moving.since);
-        let busy = moving.filter(|since| now.since(*since) >= BUSY_AFTER);
+        let busy = moving.filter(|since| now.since(*since) >= BUSY_AFTER || self.awaits_rest(now));
         let large = (!self.large.is_empty() || self.is_reading_large()).then_some(now);
         let earlier = self.unread_since.filter(|_| !self.has_caught_up(now));
         self.unread_since =

@@ -307,6 +307,8 @@ pub struct MemberStatus {
     pub observed: Observation,
     /// Whether this device has files that it has not confirmed.
     pub lacks_files: bool,
+    /// Whether it has just been asked for its latest saves.
+    pub is_awaited: bool,
     /// Whether its device reports that its disk is missing or failing. The core does not know it.
     pub is_failing: bool,
 }
@@ -327,6 +329,7 @@ impl MemberStatus {
             replica: None,
             observed: Observation::default(),
             lacks_files: false,
+            is_awaited: false,
             is_failing: false,
         }
     }

@@ -167,3 +167,21 @@ fn a_replica_behind_nat_is_written_and_read_through_a_relay() {
     assert!(!list(&desk.node().peer(&nas.id)["over"]).is_empty());
     assert_eq!(recover(desk, &directory(nas), &[]), desk.files());
 }
+
+#[test]
+#[ignore = "full: slow"]
+fn a_backup_is_not_confirmed_while_a_file_is_unreadable() {
+    let [mut desk, vps] = replicated(["desk", "vps"], &[]);
+    desk.stop();
+    desk.sh("cd notes; umask 777; echo x >secret");
+    let written_ms = std::time::UNIX_EPOCH.elapsed().expect("after 1970").as_millis() as u64;
+    desk.drop_privileges();
+    desk.start();
+    desk.write("plain", "text");
+    desk.wait_for(&[&vps]);
+    let is_confirmed =
+        |status: &serde_json::Value| status["safety"]["backup_ms"].as_u64() > Some(written_ms);
+    assert!(!is_confirmed(&desk.status()), "{:#}", desk.status());
+    desk.sh("chmod 644 notes/secret");
+    desk.until("the backup is confirmed", is_confirmed);
+}

@@ -108,6 +108,7 @@ impl FolderRow {
         let observed = &holder.observed;
         if observed.intake == Intake::Unheard && self.is_new
             || holder.differing > 0
+            || holder.presence == Presence::Paused
             || observed.summary.unpublished.reason(None).is_some()
         {
             return Vec::new();
@@ -164,22 +165,25 @@ impl FolderRow {
         reasons.extend((!self.holds.is_empty()).then_some(Reason::Differs(None)));
         reasons.extend((self.wanted > 0).then_some(Reason::Wanted(self.wanted as u64)));
         for holder in &self.members {
+            // A file that is saved all the time must not make the wait endless.
+            reasons.extend(unsent_saves(holder).filter(|_| !holder.observed.has_flushed));
             let is_named = chosen.contains(&holder.id);
             if !is_named && !chosen.is_empty() {
                 reasons.extend(self.untaken(holder).filter(|reason| reason.is_certain()));
                 continue;
             }
             reasons.extend(self.untaken(holder));
-            // A file that is saved all the time must not make the wait endless.
-            reasons.extend(unsent_saves(holder).filter(|_| !holder.observed.has_flushed));
+
             let behind = self.behind(holder).filter(|_| !self.receive_only);
             // Others write to a replica while this device is away.
             let must_answer = is_named && (self.receive_only || holder.replica.is_some());
             let offline = (must_answer && !is_answering(holder)).then_some(holder.id);
-            reasons.extend(behind.or(offline.map(Reason::Offline)));
+            let awaited = holder.is_awaited.then_some(Reason::Unreported(holder.id));
+            reasons.extend(behind.or(offline.map(Reason::Offline)).or(awaited));
         }
-        let mut sources = self.members.iter().filter(|one| one.writer || one.replica.is_some());
-        if self.receive_only && chosen.is_empty() && !sources.any(is_answering) {
+        let is_fed = self.sources().any(is_answering)
+            || self.sources().next().is_none() && self.members.iter().any(is_answering);
+        if self.receive_only && chosen.is_empty() && !is_fed {
             reasons.push(Reason::NoSource);
         }
         reasons
@@ -187,14 +191,20 @@ impl FolderRow {
 
     /// The read-only copies with files that no writer is going to deliver, and their numbers.
     pub fn orphans(&self) -> impl Iterator<Item = (NodeId, u64)> {
-        let mut sources = self.members.iter().filter(|one| one.writer || one.replica.is_some());
-        let may_come = self.receive_only
+        let may_come = self.receive_only && self.members.iter().any(|one| one.writer)
             || self.wanted > 0
-            || sources.any(|one| one.presence != Presence::Offline && self.untaken(one).is_some());
+            || self
+                .sources()
+                .any(|one| one.presence != Presence::Offline && self.untaken(one).is_some());
         self.members.iter().filter_map(move |holder| match holder.observed.intake {
             Intake::Orphans(count) if !may_come => Some((holder.id, count)),
             _ => None,
         })
+    }
+
+    /// The holders whose changes this device takes.
+    fn sources(&self) -> impl Iterator<Item = &MemberStatus> {
+        self.members.iter().filter(|one| one.writer || one.replica.is_some())
     }
 
     /// All reasons against [`FolderRow::received`].
@@ -232,6 +242,9 @@ impl FolderRow {
         match holder.backlog {
             None => Some(Reason::Unreported(holder.id)),
             Some(1..) => Some(Reason::Behind(holder.id)),
+            Some(0) if holder.presence == Presence::Stopped || holder.is_failing => {
+                Some(Reason::Halted(Some(holder.id)))
+            }
             Some(0) => holder.observed.is_silent(self.now_ms).then_some(Reason::Silent(holder.id)),
         }
     }
@@ -241,8 +254,6 @@ impl FolderRow {
         let is_older = holder.observed.summary.mark == 0;
         let partial = if is_older { Reason::Older(holder.id) } else { Reason::Partial(there) };
         let reasons = [
-            (holder.presence == Presence::Stopped || holder.is_failing)
-                .then_some(Reason::Halted(there)),
             // An older version does not say whether its local changes only add files.
             (holder.differing > 0 && (holder.lacks_files || is_older))
                 .then_some(Reason::Differs(there)),

@@ -61,22 +61,38 @@ impl Folder {
         let since = self.schedule.unread_since(turn.now);
         let since = since.or((is_unread || is_settling).then_some(turn.now));
         let setbacks = &self.schedule.setbacks;
-        self.copies.set_unpublished(Unpublished {
+        let unpublished = Unpublished {
             since_ms: since
                 .map(|at| turn.unix_ms.saturating_sub(turn.now.since(at).as_millis() as u64)),
             is_unreadable: self.limit_reached || setbacks.are_lasting(),
-        });
-        let is_flushed =
-            since.is_none() || !is_unread && !is_settling && self.schedule.has_caught_up(turn.now);
+        };
+        self.copies.set_unpublished(unpublished, &self.index);
+        let is_flushed = !is_unread && !is_settling && self.schedule.has_caught_up(turn.now);
         let is_idle = self.has_noted_all() && self.wants.len() == 0;
+        self.confirm_equal_members(turn);
         self.copies.review(is_idle, &view!(self), &self.replicas, turn);
         for (id, member) in &mut self.members {
-            member.flushes.ours = self.copies.flush_for(id);
+            member.ask_to_flush(self.copies.flush_for(id), turn.now);
             if is_flushed {
                 member.flushes.done = member.flushes.theirs;
             }
         }
         self.save_copies(turn);
+    }
+
+    /// A member that was last heard to have this very index lacks nothing, whoever has delivered it.
+    fn confirm_equal_members(&mut self, turn: &Turn) {
+        for id in self.copies.equal_members(&self.index) {
+            if !self.members.contains_key(&id)
+                && self.backlog_of(&id) > Some(0)
+                && let Some(record) = self.state.members.get_mut(&id)
+            {
+                record.backlog = Some(0);
+                record.changes = self.state.changes;
+                self.copies.has_all(id);
+                self.state_changed(turn.now);
+            }
+        }
     }
 
     pub(super) fn save_copies(&mut self, turn: &mut Turn) {
@@ -87,10 +103,8 @@ impl Folder {
         }
     }
 
-    pub fn is_pacing(&self, now: Time) -> bool {
-        self.schedule.pacing.is_active()
-            || !self.schedule.busy(now).is_empty()
-            || self.replicas.are_pacing()
+    pub fn is_pacing(&self) -> bool {
+        self.schedule.pacing.is_active() || self.schedule.is_moving() || self.replicas.are_pacing()
     }
 
     /// Ends the waits of paced files, and of the state.

@@ -265,7 +265,7 @@ impl Folder {
         }
         if statement.flush > member.flushes.theirs {
             member.flushes.theirs = statement.flush;
-            self.schedule.pacing.release_all(turn.now);
+            self.schedule.flush(turn.now);
         }
     }
 

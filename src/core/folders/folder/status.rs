@@ -32,7 +32,7 @@ impl Folder {
         let wanted = self.wanted_here()
             + self.owed().max(self.replicas.owed()).max(announced.unwrap_or(0) as usize);
         let members =
-            self.view().member_ids().into_iter().map(|id| self.member_status(id, unix_ms));
+            self.view().member_ids().into_iter().map(|id| self.member_status(id, now, unix_ms));
         let members = Vec::from_iter(members.chain(self.replicas.statuses(&self.view(), unix_ms)));
         let online = members.iter().filter(|member| member.presence == Presence::Online);
         let mut row = FolderRow {
@@ -149,7 +149,7 @@ impl Folder {
         }
     }
 
-    fn member_status(&self, id: NodeId, unix_ms: u64) -> MemberStatus {
+    fn member_status(&self, id: NodeId, now: Time, unix_ms: u64) -> MemberStatus {
         let member = self.members.get(&id);
         let record = self.state.members.get(&id);
         let idle = self.contacts.get(&id).filter(|_| self.is_idle(&id));
@@ -172,6 +172,7 @@ impl Folder {
                 || member.is_none() && record.is_some_and(|record| record.partial),
             legacy: member
                 .map_or(record.is_some_and(|record| record.legacy), |member| !member.modern),
+            is_awaited: member.is_some_and(|member| member.is_flush_awaited(now)),
             ..MemberStatus::unknown(id)
         }
     }

@@ -77,7 +77,9 @@ impl Copies {
                 false => one.summary.heard_ms,
             });
             let saves = others().map(|(_, one)| one.summary.unpublished).chain([self.unpublished]);
-            let limits = saves.filter_map(|saves| saves.since_ms).chain(heard.max());
+            let limits = saves
+                .filter_map(|saves| saves.is_unreadable.then_some(0).or(saves.since_ms))
+                .chain(heard.max());
             let confirmed_ms = Some(limits.fold(saved_ms, u64::min)).filter(|ms| *ms > 0);
             backup.confirmed_ms = confirmed_ms.max(backup.confirmed_ms.map(|ms| ms.min(until_ms)));
             backup.since_ms = until_ms;

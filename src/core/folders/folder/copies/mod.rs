@@ -40,6 +40,8 @@ pub(super) struct Copies {
     memo: CopiesMemo,
     /// What this device has not published.
     unpublished: Unpublished,
+    /// Whether unpublished changes replace or delete published files.
+    has_replaced_files: bool,
     /// The number of the user's last wait.
     flush: u64,
     /// The read-only members whose orphans the user has asked for.
@@ -125,9 +127,14 @@ impl Copies {
         self.saving = Saving::Now;
     }
 
-    pub fn set_unpublished(&mut self, unpublished: Unpublished) {
-        let old = std::mem::replace(&mut self.unpublished, unpublished);
-        self.memo.mark = self.memo.mark.saturating_add((old.flags() != unpublished.flags()).into());
+    /// Notes how the disk differs from the index.
+    pub fn set_unpublished(&mut self, unpublished: Unpublished, index: &Index) {
+        let old = (self.unpublished.flags(), self.has_replaced_files);
+        self.unpublished = unpublished;
+        self.has_replaced_files = index.replaced_files() > 0;
+        if old != (unpublished.flags(), self.has_replaced_files) {
+            self.memo.mark = self.memo.mark.saturating_add(1);
+        }
     }
 
     /// A holder has offered a change that this device wants.
@@ -190,6 +197,17 @@ impl Copies {
 
     pub fn has_brought_files(&self) -> bool {
         self.memo.has_brought_files
+    }
+
+    /// The holders whose last statement has the digest of an index.
+    pub fn equal_members(&self, index: &Index) -> Vec<NodeId> {
+        let digest = Some(index.digest() & SHORT_DIGEST);
+        let stated = self
+            .memo
+            .observations
+            .iter()
+            .filter(|(_, one)| one.summary.mark > 0 && one.summary.digest == digest);
+        stated.map(|(id, _)| *id).collect()
     }
 
     pub fn intake(&self, id: &NodeId) -> Intake {

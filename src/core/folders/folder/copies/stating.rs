@@ -61,7 +61,10 @@ impl Copies {
             summary: Summary {
                 mark: memo.mark,
                 changed_ms: None,
-                digest: Some(folder.index.digest() & SHORT_DIGEST),
+                // A disk that lacks files of its index must not pass for equal to any other.
+                digest: Some(
+                    (folder.index.digest() ^ u64::from(self.has_replaced_files)) & SHORT_DIGEST,
+                ),
                 unpublished: self.unpublished,
                 heard_ms: unix_ms,
             },

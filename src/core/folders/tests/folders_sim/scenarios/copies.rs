@@ -328,3 +328,40 @@ fn a_replacement_that_has_recovered_an_earlier_state_keeps_it_until_the_user_dec
     }
     assert_eq!(world.recovered_files(), earlier);
 }
+
+#[test]
+fn a_wait_finds_out_that_the_disk_of_a_member_is_gone() {
+    let mut world = synced(1, members(2));
+    world.machines[DESK].store.tree.missing = true;
+    world.command(LAPTOP, RESCAN);
+    for _ in 0..300 {
+        world.run_for(SECOND / 100);
+        assert_ne!(world.row(LAPTOP).pending(&[]), []);
+    }
+    assert_eq!(world.row(LAPTOP).pending(&[]), [Reason::Halted(Some(id_of(DESK)))]);
+}
+
+#[test]
+fn an_author_that_is_off_does_not_lack_its_own_files_which_came_through_another() {
+    play(members(3), |world| {
+        world.crash(DESK, 0);
+        world.write_bulk(LAPTOP);
+        world.wait();
+        world.crash(LAPTOP, 0);
+        world.boot(DESK);
+        world.wait();
+        assert_eq!((world.row(DESK).pending(&[]), world.row(DESK).copies()), (vec![], 3));
+    });
+}
+
+#[test]
+fn a_replacement_that_can_only_read_is_told_of_the_step_and_its_wait_ends() {
+    let mut world = synced(1, Setup { reads_only: true, ..members(2) });
+    world.replace(LAPTOP, LAPTOP);
+    let new = 2;
+    world.machines[new].reads_only = true;
+    world.restart(new);
+    world.wait();
+    world.take_from_read_only_copies(new);
+    assert_eq!((world.files(new), world.row(new).pending(&[])), (world.files(DESK), vec![]));
+}
