@@ -1,6 +1,7 @@
 //! A folder says what is not safe: changes without a second copy, unreadable files, open offers.
 
 use crate::folders::machine::{column, noise, running, share, sharing, stopped};
+use crate::folders::sharing::enable_list;
 
 #[test]
 #[ignore = "full: slow"]
@@ -94,6 +95,8 @@ fn leaving_says_that_the_members_lose_files_and_a_rejoin_gets_them_from_a_read_o
     laptop.folder(&["join", ticket.trim(), "notes"]);
     laptop.until("it names the step", |status| status.to_string().contains("--from-read-only"));
     assert!(laptop.folder(&["list"]).contains("incomplete"));
+    nas.until("it has the last copy", |status| status["safety"]["only_here"] == 3);
+    assert_eq!(nas.try_folder(&["wait", "notes", "--timeout", "1"]).code, Some(4));
     laptop.folder(&["restore", "notes", "--from-read-only"]);
     laptop.wait_for(&[&nas]);
     assert_eq!((laptop.files().len(), laptop.files()), (3, nas.files()));
@@ -112,4 +115,23 @@ fn a_wait_for_one_device_names_the_folders_that_it_lacks() {
     desk.folder(&["add", "taxes"]);
     let waited = desk.try_folder(&["wait", "--for", "nas"]);
     assert!(waited.stderr.contains("taxes: it is not shared"), "{waited:?}");
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn leaving_the_network_and_replacing_a_device_warn_of_last_copies() {
+    let [desk, nas] = running(["desk", "nas"]);
+    crate::common::wait_until("they are connected", || desk.node().sees(&nas.id) == "alive");
+    enable_list(&desk, &[&nas]);
+    desk.write("thesis", "one");
+    share(&[&desk, &nas]);
+    let invited = desk.node().ask(&["invite", "--replace", "nas"]);
+    assert!(invited.stderr.contains("may then be only on this device"), "{invited:?}");
+
+    nas.sh("mkdir taxes; echo x >taxes/return");
+    nas.folder(&["add", "taxes"]);
+    nas.folder(&["pause", "notes"]);
+    let left = nas.node().ask(&["leave", "--yes"]);
+    assert!(left.stderr.contains("taxes: no other device has it"), "{left:?}");
+    assert!(left.stderr.contains("notes: not all files were read"), "{left:?}");
 }

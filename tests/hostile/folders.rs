@@ -194,7 +194,7 @@ impl Shared {
     fn assert_unharmed(self, accepted: &[&str]) {
         let Target { node, friend, .. } = &self.target;
         fs::write(at(friend, "notes/honest"), "text").expect("written");
-        sync(friend, node);
+        deliver(friend, node, "notes/honest");
         let mut now = files_of(node);
         for path in accepted.iter().chain(&["notes/honest"]) {
             assert!(now.remove(&at(node, path)).is_some(), "{path} is missing");
@@ -211,6 +211,15 @@ fn at(node: &Node, path: &str) -> PathBuf {
 
 fn sync(from: &Node, to: &Node) {
     from.tell(&["folder", "wait", "--for", &to.id, "--timeout", "40"]);
+}
+
+/// Unlike a wait, this ends although a writer has never sent what it has announced.
+fn deliver(from: &Node, to: &Node, path: &str) {
+    wait_until("all changes have arrived", || {
+        let members = from.json("folders")["folders"][0]["members"].take();
+        let has_all = |one: &Value| one["id"] == to.id && one["backlog"] == 0;
+        at(to, path).exists() && members.as_array().expect("a list").iter().any(has_all)
+    });
 }
 
 /// Everything in a node's home. Of kith's own files, only the key and planted files count.
@@ -401,6 +410,7 @@ fn a_read_only_member_gets_current_files_only_and_changes_nothing() {
     assert_eq!((ask(CURRENT), ask(EARLIER)), (Some(CURRENT.into()), None));
     let refusal = |frame: &&FolderFrame| matches!(frame, FolderFrame::History { page: None, .. });
     assert_eq!(peer.frames().iter().filter(refusal).count(), 2);
+    sync(&shared.target.friend, shared.node());
     shared.assert_unharmed(&[]);
 }
 
@@ -515,9 +525,12 @@ fn invalid_versions_and_sizes_are_ignored_and_extreme_ones_lose_no_later_edit() 
 
     let Target { node, friend, .. } = &shared.target;
     let accepted = ["notes/saturated", "notes/crowded", "notes/ancient"];
-    sync(node, friend);
+    deliver(node, friend, accepted[0]);
     accepted.iter().for_each(|path| fs::write(at(friend, path), "edited").expect("written"));
-    sync(friend, node);
+    wait_until("the edits arrive", || {
+        files_of(node).values().filter(|bytes| *bytes == b"edited").count() == accepted.len()
+    });
+    deliver(friend, node, accepted[0]);
     // A version that has no room for another author cannot be superseded, so that edit becomes a conflict copy.
     let mut edited = files_of(node);
     edited.retain(|_, bytes| bytes == b"edited");

@@ -15,21 +15,42 @@ const FLUSH_AWAITED: Duration = Duration::from_secs(10);
 
 /// Has the daemon send its paced files, and says what is left.
 pub fn before_stop(client: &Client) {
-    match client.within(FLUSH_AWAITED).call(&op::flush_folders()) {
-        Ok(done) => done.left.iter().for_each(|line| print_note(&format!("warning: {line}"))),
-        Err(error) if matches!(error.exit(), Exit::TimedOut | Exit::Internal) => unchecked(&error),
-        // An older daemon lacks the route. Any other refusal also ends the command itself.
-        Err(error) => log::debug!("cannot flush the folders: {}", error.in_short()),
-    }
+    flush(client).iter().for_each(|line| print_note(&format!("warning: {line}")));
+}
+
+/// Has the daemon send its paced files, and warns of the files that the network would lose with it.
+pub fn before_leaving(client: &Client) {
+    flush(client);
+    warn(client, |folder| {
+        let unshared = folder.members.is_empty().then(|| "no other device has it".into());
+        let cost = unshared.or_else(|| cost_of_leaving(folder));
+        Vec::from_iter(cost.map(|cost| format!("{}: {cost}", folder.name)))
+    });
 }
 
 /// Warns of the files that would lose their last copy, or their last other one, with these devices.
 pub fn before_removal(client: &Client, removed: &[HexId]) {
+    warn(client, |folder| cost_of_removal(folder, removed));
+}
+
+/// Returns what is left.
+fn flush(client: &Client) -> Vec<String> {
+    match client.within(FLUSH_AWAITED).call(&op::flush_folders()) {
+        Ok(done) => return done.left,
+        Err(error) if matches!(error.exit(), Exit::TimedOut | Exit::Internal) => unchecked(&error),
+        // An older daemon lacks the route. Any other refusal also ends the command itself.
+        Err(error) => log::debug!("cannot flush the folders: {}", error.in_short()),
+    }
+    Vec::new()
+}
+
+fn warn(client: &Client, costs: impl Fn(&Folder) -> Vec<String>) {
     match client.call(&op::folders()) {
-        Ok(all) => {
-            let costs = all.folders.iter().flat_map(|folder| cost_of_removal(folder, removed));
-            costs.for_each(|cost| print_note(&format!("warning: {cost}")));
-        }
+        Ok(all) => all
+            .folders
+            .iter()
+            .flat_map(costs)
+            .for_each(|cost| print_note(&format!("warning: {cost}"))),
         Err(error) => unchecked(&error),
     }
 }

@@ -11,7 +11,7 @@ use crate::api::shapes::Peer;
 use crate::cli::args::{Flags, LeaveArgs};
 use crate::cli::client::{Client, poll};
 use crate::cli::error::{CliError, Exit};
-use crate::cli::folders::last_copies::before_stop;
+use crate::cli::folders::last_copies::before_leaving;
 use crate::cli::table::sentence;
 use crate::cli::terminal_style::{TerminalStyle, print, print_aside};
 use crate::cli::{daemon, ssh};
@@ -100,7 +100,7 @@ fn remove_self(
         Some(successor) => print_aside(&succession::unfinished_handover(client, successor)?),
         None => last_admin::confirm_listed(Ok(list), true)?,
     }
-    before_stop(client);
+    before_leaving(client);
     let plan = format!(
         "This removes {} from the network, permanently. Unsynced changes and unsent messages will not be sent.\n",
         escape(&own.name)

@@ -131,13 +131,9 @@ impl Setbacks {
         self.unreadable.0.values().any(|streak| streak.lasted < MOVES_AWAITED)
     }
 
-    /// Whether any path is unreadable, or cannot be copied.
-    pub fn are_lasting(&self) -> bool {
-        self.unreadable
-            .lasting(UNREADABLE_AFTER)
-            .chain(self.torn.lasting(UNCOPYABLE_AFTER))
-            .next()
-            .is_some()
+    /// Whether any path has failed in its last scan, or cannot be copied.
+    pub fn leave_files_unread(&self) -> bool {
+        !self.unreadable.0.is_empty() || self.torn.lasting(UNCOPYABLE_AFTER).next().is_some()
     }
 
     /// The first databases that cannot be copied.

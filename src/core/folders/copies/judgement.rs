@@ -165,16 +165,24 @@ impl FolderRow {
         reasons.extend((!self.holds.is_empty()).then_some(Reason::Differs(None)));
         reasons.extend((self.wanted > 0).then_some(Reason::Wanted(self.wanted as u64)));
         for holder in &self.members {
-            // A file that is saved all the time must not make the wait endless.
-            reasons.extend(unsent_saves(holder).filter(|_| !holder.observed.has_flushed));
             let is_named = chosen.contains(&holder.id);
-            if !is_named && !chosen.is_empty() {
-                reasons.extend(self.untaken(holder).filter(|reason| reason.is_certain()));
+            let is_chosen = is_named || chosen.is_empty();
+            // A file that is saved all the time must not make the wait endless.
+            if !holder.observed.has_flushed && (is_chosen || holder.presence == Presence::Online) {
+                reasons.extend(unsent_saves(holder));
+            }
+            // A mere doubt about a device that was not chosen is only worth a warning.
+            reasons.extend(self.untaken(holder).filter(|reason| match reason {
+                Reason::Uncompared(id) => chosen.is_empty() || chosen.contains(id),
+                _ => true,
+            }));
+            if !is_chosen {
                 continue;
             }
-            reasons.extend(self.untaken(holder));
-
-            let behind = self.behind(holder).filter(|_| !self.receive_only);
+            let behind = match self.receive_only {
+                true => self.has_orphans_for(holder).then_some(Reason::Behind(holder.id)),
+                false => self.behind(holder),
+            };
             // Others write to a replica while this device is away.
             let must_answer = is_named && (self.receive_only || holder.replica.is_some());
             let offline = (must_answer && !is_answering(holder)).then_some(holder.id);
@@ -200,6 +208,15 @@ impl FolderRow {
             Intake::Orphans(count) if !may_come => Some((holder.id, count)),
             _ => None,
         })
+    }
+
+    /// Whether this read-only copy is the last one of files that a writer says it lacks.
+    fn has_orphans_for(&self, holder: &MemberStatus) -> bool {
+        let wants_all = holder.writer && !holder.partial;
+        wants_all
+            && holder.observed.is_incomplete
+            && holder.lacks_files
+            && self.safety.only_here > 0
     }
 
     /// The holders whose changes this device takes.

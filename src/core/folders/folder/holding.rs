@@ -64,7 +64,7 @@ impl Folder {
         let unpublished = Unpublished {
             since_ms: since
                 .map(|at| turn.unix_ms.saturating_sub(turn.now.since(at).as_millis() as u64)),
-            is_unreadable: self.limit_reached || setbacks.are_lasting(),
+            is_unreadable: self.limit_reached || setbacks.leave_files_unread(),
         };
         self.copies.set_unpublished(unpublished, &self.index);
         let is_flushed = !is_unread && !is_settling && self.schedule.has_caught_up(turn.now);
