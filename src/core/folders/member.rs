@@ -131,6 +131,8 @@ pub(super) struct Member {
     pub unverified: bool,
     /// Whether it has sent entries, and has yet to report that they were all.
     pub is_midway: bool,
+    /// Its last [`Statement::last_entries`].
+    pub announced: Option<u32>,
     /// Paths whose entries must still be sent to the member.
     outbox: Outbox,
     /// At most this many of the entries that the member has taken are still to be applied. Those that fail do not count,
@@ -141,7 +143,7 @@ pub(super) struct Member {
     /// Paths at which the member's entry wins a conflict that this node has yet to settle. Until then, the member lacks
     /// this node's side of it.
     pub contested: BTreeSet<FolderPath>,
-    /// Paths at which the member's newer entry was ignored because of its role. They are reported as wanted, so that a
+    /// Paths at which the member's newer entry was ignored for lack of rights. They are reported as wanted, so that a
     /// member that does not know its role never takes its changes for delivered.
     pub refused: BTreeSet<FolderPath>,
     /// Whether wants depend on the member, and whether those of a restore do.
@@ -189,6 +191,7 @@ impl Member {
             modern,
             unverified: false,
             is_midway: false,
+            announced: None,
             outbox: Outbox::default(),
             pending: 0,
             taken_since_probe: 0,
@@ -272,7 +275,7 @@ impl Member {
         self.unprobed = true;
     }
 
-    /// Notes that the member's entry for this path was ignored because of its role.
+    /// Notes that the member's entry for this path was ignored for lack of rights.
     pub fn refuse(&mut self, path: FolderPath) {
         if self.refused.len() < ENTRIES_MAX {
             self.refused.insert(path);
@@ -302,6 +305,11 @@ impl Member {
         self.pending = self.pending.min(progress.wanted.saturating_sub(progress.failing) as usize);
         self.progress = Some(progress);
         self.is_midway &= progress.unsent > 0 || !progress.compared;
+    }
+
+    /// Whether a statement has preceded its message with this number. The numbers wrap around.
+    pub fn has_announced(&self, number: u32) -> bool {
+        self.announced.is_some_and(|last| last.wrapping_sub(number) <= u32::MAX / 2)
     }
 
     /// Whether the member's last report proves that it has sent all entries that this node lacks.
@@ -445,13 +453,15 @@ impl Member {
         {
             frames.push(frame);
         }
-        let is_announcing =
-            self.makes_statements && !frames.is_empty() && self.told() != outlook.stamps;
+        let is_announcing = self.makes_statements && !frames.is_empty();
         match self.next_report(outlook, repeats || is_announcing, now) {
             Some(status) if self.makes_statements => send(FolderFrame::Report {
                 folder,
                 status,
-                statement: Box::new((outlook.statement)(self)),
+                statement: Box::new(Statement {
+                    last_entries: self.number,
+                    ..(outlook.statement)(self)
+                }),
             }),
             Some(status) => frames.push(FolderFrame::Status { folder, status }),
             None => {}
@@ -513,10 +523,7 @@ impl Member {
             compared: self.compared,
             rechecks: self.rechecks,
             unsent: u32::try_from(unsent).unwrap_or(u32::MAX),
-            wanted: outlook
-                .progress
-                .wanted
-                .max((self.unverified || !self.refused.is_empty()).into()),
+            wanted: outlook.progress.wanted.max((!self.refused.is_empty()).into()),
             ..outlook.progress
         };
         let report = Reported { progress, stamps: outlook.stamps, flushes: self.flushes };

@@ -552,7 +552,7 @@ impl Folders {
                 if self.shared_with(&peer, &folder).is_some() =>
             {
                 self.tell(folder, out, |folder, turn| {
-                    folder.entries(&peer, entries.into_vec(), turn)
+                    folder.entries(&peer, number, entries.into_vec(), turn)
                 });
                 out.push(Effect::Send { peer, frame: FolderFrame::Taken { folder, number } });
             }

@@ -32,6 +32,8 @@ pub struct Statement {
     pub flush: u64,
     /// The last such request that it has fulfilled.
     pub flushed: u64,
+    /// The number of the last message of entries that this accounts for.
+    pub last_entries: u32,
     /// What it knows of the other holders, the receiver included.
     pub notes: List<Note, MEMBERS_MAX>,
 }

@@ -175,9 +175,17 @@ impl Folder {
     }
 
     /// Handles entries that a member has sent.
-    pub fn entries(&mut self, peer: &NodeId, entries: Vec<NamedEntry>, turn: &mut Turn) {
+    pub fn entries(
+        &mut self,
+        peer: &NodeId,
+        number: u32,
+        entries: Vec<NamedEntry>,
+        turn: &mut Turn,
+    ) {
         if let Some(member) = self.members.get_mut(peer) {
-            self.copies.entries(*peer, member, turn.unix_ms);
+            if !member.has_announced(number) {
+                self.copies.surprised_by(*peer, turn.unix_ms);
+            }
             member.supplies = true;
             member.is_midway = member.modern;
         }
@@ -259,6 +267,7 @@ impl Folder {
         statement.convert_times(turn.unix_ms);
         let has_dropped = self.copies.stated(*peer, &statement, &view!(self), &mut self.replicas);
         let Some(member) = self.members.get_mut(peer) else { return };
+        member.announced = Some(statement.last_entries);
         // It may no longer have what this device has left there.
         if has_dropped && member.receipt.intake(0) != Intake::All {
             member.recheck(turn.now);

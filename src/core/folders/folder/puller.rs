@@ -75,10 +75,7 @@ impl Folder {
             // New entries from a member that can only read are ignored.
             Verdict::Take { .. } if !self.accepts(peer, &path, &entry) => {
                 self.note_untaken(peer, &path, self.why_refused(&peer.device(), &path, &entry));
-                let restricted = member.filter(|id| self.view().role(id) < FolderRole::Write);
-                if let Some(member) = restricted.and_then(|id| self.members.get_mut(&id)) {
-                    member.refuse(path);
-                }
+                member.iter().for_each(|id| self.note_refused(id, &path, &entry));
             }
             Verdict::Take { .. } => {
                 self.drop_want(&path, turn);
@@ -120,6 +117,18 @@ impl Folder {
             && entry.version.latest() >= self.state.tracked_since_ms;
         let why = if is_own { Untaken::Ignored } else { Untaken::Orphan };
         (entry.kind.has_content() && !is_here).then_some(why)
+    }
+
+    /// A member that expects its entry to be taken is told that this device lacks it.
+    fn note_refused(&mut self, id: &NodeId, path: &FolderPath, entry: &Entry) {
+        let is_restricted = self.view().role(id) < FolderRole::Write;
+        let here = self.index.get(path).map_or(Kind::Deleted, |row| row.entry.kind);
+        let Some(member) = self.members.get_mut(id) else { return };
+        if is_restricted || member.unverified && !here.is_like(&entry.kind) {
+            member.refuse(path.clone());
+        } else {
+            member.refused.remove(path);
+        }
     }
 
     fn note_untaken(&mut self, holder: &Holder, path: &str, why: Option<Untaken>) {

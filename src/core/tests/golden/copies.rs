@@ -29,6 +29,7 @@ fn a_report_keeps_its_bytes() {
         has_rest: true,
         flush: 9,
         flushed: 10,
+        last_entries: 11,
         notes: list(notes),
     });
     let report = FolderFrame::Report {

@@ -26,11 +26,9 @@ impl Copies {
         }
     }
 
-    /// A member has sent entries. Its statement comes first, unless it makes none or that is lost.
-    pub fn entries(&mut self, id: NodeId, member: &Member, unix_ms: u64) {
-        if !member.makes_statements || member.progress.is_none_or(|theirs| theirs.unsent == 0) {
-            self.observation(id).surprise(unix_ms);
-        }
+    /// A member has sent entries that no statement has announced.
+    pub fn surprised_by(&mut self, id: NodeId, unix_ms: u64) {
+        self.observation(id).surprise(unix_ms);
     }
 
     /// A conversation has ended.

@@ -203,6 +203,10 @@ impl Mixture {
             world.take_from_read_only_copies(i);
         }
         world.run_for(CALM);
+        // A periodic scan or comparison may be under way at this very moment.
+        if world.all().any(|i| world.status(i).is_some_and(|row| row.scanning)) {
+            world.run_for(SECOND);
+        }
         world.check_all_is_claimed();
     }
 }
