@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::status::PATHS_SHOWN;
 use crate::mesh::NodeId;
 
 /// How well a folder would survive the loss of this device.
@@ -15,6 +16,19 @@ pub struct Safety {
     pub only_here_paths: Vec<String>,
     /// The encrypted replicas.
     pub backups: Vec<Backup>,
+}
+
+impl Safety {
+    /// Adds the first files whose latest version has not been read.
+    pub(super) fn add_unread<'a>(&mut self, paths: impl Iterator<Item = &'a str>) {
+        for path in paths.take(PATHS_SHOWN) {
+            if !self.only_here_paths.iter().any(|known| known == path) {
+                self.only_here += 1;
+                self.only_here_paths.push(path.into());
+            }
+        }
+        self.only_here_paths.truncate(PATHS_SHOWN);
+    }
 }
 
 /// How current an encrypted replica is.

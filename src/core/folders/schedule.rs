@@ -79,6 +79,8 @@ pub(super) struct Schedule {
     pub polling: Option<Polling>,
     pub setbacks: Setbacks,
     pub pacing: Pacing,
+    /// The files whose wait is over, until they have been read.
+    resumed: BTreeSet<FolderPath>,
     /// When a file last ended its wait.
     resumed_at: Time,
     /// The last result of [`Schedule::unread_since`].
@@ -107,8 +109,18 @@ impl Schedule {
             polling: None,
             setbacks: Setbacks::default(),
             pacing: Pacing::new(Budget::MEMBERS),
+            resumed: BTreeSet::new(),
             resumed_at: Time(0),
             unread_since: None,
+        }
+    }
+
+    /// Begins anew, and remembers only which saves were waiting.
+    pub fn restart(&mut self, now: Time) {
+        let old = std::mem::replace(self, Schedule::new(now));
+        for path in old.busy(now) {
+            self.resume(path.clone(), Notice::default(), now);
+            self.unread_since = old.unread_since;
         }
     }
 
@@ -240,6 +252,11 @@ impl Schedule {
 
     /// Scans a file whose wait is over.
     fn resume(&mut self, path: FolderPath, notice: Notice, now: Time) {
+        self.resumed.insert(path.clone());
+        self.scan_now(path, notice, now);
+    }
+
+    fn scan_now(&mut self, path: FolderPath, notice: Notice, now: Time) {
         self.paths.entry(path).or_insert(notice).verify |= notice.verify;
         self.resumed_at = now;
         self.paths_at = Some(now);
@@ -329,6 +346,12 @@ impl Schedule {
                 self.large.get(&target.path).is_some_and(|known| known.notice.verify);
             self.large.insert(target.path.clone(), target);
         }
+        for Target { path, .. } in targets {
+            if !self.resumed.is_empty() && !self.is_put_off(path) && !self.paths.contains_key(path)
+            {
+                self.resumed.remove(path);
+            }
+        }
         self.large_at = (!self.large.is_empty()).then_some(now);
         self.polling = self.polling.max(report.polling);
         if self.polling.is_some() || !report.unreadable.is_empty() {
@@ -412,7 +435,7 @@ impl Schedule {
     /// Somebody waits for the latest saves. Any scan also shows whether the root is still there.
     pub fn flush(&mut self, now: Time) {
         self.pacing.release_all(now);
-        self.resume(RULES_FILE.into(), Notice::default(), now);
+        self.scan_now(RULES_FILE.into(), Notice::default(), now);
     }
 
     /// Whether the files whose wait is over have been read, unless they are written without a pause.
@@ -439,7 +462,8 @@ impl Schedule {
         let moving = self.moving.values().map(|moving| moving.since);
         let busy = moving.filter(|since| now.since(*since) >= BUSY_AFTER || self.awaits_rest(now));
         let large = (!self.large.is_empty() || self.is_reading_large()).then_some(now);
-        let earlier = self.unread_since.filter(|_| !self.has_caught_up(now));
+        let earlier =
+            self.unread_since.filter(|_| !self.resumed.is_empty() || !self.has_caught_up(now));
         self.unread_since =
             busy.chain(self.pacing.waiting_since()).chain(large).chain(earlier).min();
         self.unread_since
@@ -448,7 +472,18 @@ impl Schedule {
     /// Files that have been changing for too long, or too often, to be published.
     pub fn busy(&self, now: Time) -> BTreeSet<&FolderPath> {
         let moving = self.moving.iter().filter(|(_, moving)| now.since(moving.since) >= BUSY_AFTER);
-        moving.map(|(path, _)| path).chain(self.pacing.waiting()).collect()
+        moving.map(|(path, _)| path).chain(self.pacing.waiting()).chain(&self.resumed).collect()
+    }
+
+    /// Files with a save that a scan has found, but not read. Some are named twice.
+    pub fn unread(&self) -> impl Iterator<Item = &FolderPath> {
+        let hashing = self.running.values().filter_map(|running| match &running.scope {
+            Scope::Large(target) => Some(target),
+            _ => None,
+        });
+        let large = self.large.values().chain(hashing).filter(|target| !target.notice.verify);
+        let busy = self.pacing.waiting().chain(&self.resumed).chain(self.moving.keys());
+        busy.chain(large.map(|target| &target.path))
     }
 
     pub fn next_wake(&self) -> Option<Time> {

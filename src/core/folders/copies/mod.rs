@@ -30,6 +30,8 @@ pub struct CopiesMemo {
     /// older version has run since.
     pub(super) saved_with: (u64, u64),
     pub(super) saved_ms: u64,
+    /// The time up to which all saves were published then.
+    pub(super) published_ms: u64,
     /// This device's [`Summary::mark`], and its [`Statement::dropped_at`].
     pub(super) mark: u64,
     pub(super) dropped_at: u64,

@@ -60,14 +60,18 @@ impl Folder {
             self.settling.is_pending() && !self.receive_only && self.index.stray_files() > 0;
         let since = self.schedule.unread_since(turn.now);
         let since = since.or((is_unread || is_settling).then_some(turn.now));
+        let is_flushed = !is_unread && !is_settling && self.schedule.has_caught_up(turn.now);
         let setbacks = &self.schedule.setbacks;
         let unpublished = Unpublished {
-            since_ms: since
-                .map(|at| turn.unix_ms.saturating_sub(turn.now.since(at).as_millis() as u64)),
+            since_ms: self.copies.date_unread(
+                since,
+                is_flushed && self.phase == Phase::Running,
+                turn,
+            ),
             is_unreadable: self.limit_reached || setbacks.leave_files_unread(),
         };
         self.copies.set_unpublished(unpublished, &self.index);
-        let is_flushed = !is_unread && !is_settling && self.schedule.has_caught_up(turn.now);
+
         let is_idle = self.has_noted_all() && self.wants.len() == 0;
         self.confirm_equal_members(turn);
         self.copies.review(is_idle, &view!(self), &self.replicas, turn);

@@ -353,7 +353,7 @@ impl Folder {
         for path in self.wants.not_applying() {
             self.drop_want(&path, turn);
         }
-        self.schedule = Schedule::new(turn.now);
+        self.schedule.restart(turn.now);
         self.departures = Departures::default();
         self.damage.abandon_step();
         if why != Absence::Left {

@@ -72,6 +72,9 @@ impl Folder {
         }
         match verdict {
             Verdict::Same | Verdict::Keep => {}
+            Verdict::Take { .. } if self.is_orphaned_deletion(peer, &path, &entry) => {
+                self.resist_deletion(peer, &path, &entry, turn);
+            }
             // New entries from a member that can only read are ignored.
             Verdict::Take { .. } if !self.accepts(peer, &path, &entry) => {
                 self.note_untaken(peer, &path, self.why_refused(&peer.device(), &path, &entry));
@@ -112,11 +115,46 @@ impl Folder {
     /// What a newer entry of a read-only copy is; none if this device lacks no file without it.
     fn why_refused(&self, id: &NodeId, path: &str, entry: &Entry) -> Option<Untaken> {
         let is_here = self.index.get(path).is_some_and(|row| row.entry.kind.is_like(&entry.kind));
-        // It has made such a change before it learned that it may only read.
-        let is_own = entry.version.is_by(id) == Some(true)
-            && entry.version.latest() >= self.state.tracked_since_ms;
-        let why = if is_own { Untaken::Ignored } else { Untaken::Orphan };
+        let why = if self.is_made_by(id, entry) { Untaken::Ignored } else { Untaken::Orphan };
         (entry.kind.has_content() && !is_here).then_some(why)
+    }
+
+    /// Whether a read-only copy has made a change itself, before it learned that it may only read.
+    fn is_made_by(&self, id: &NodeId, entry: &Entry) -> bool {
+        entry.version.is_by(id) == Some(true)
+            && entry.version.latest() >= self.state.tracked_since_ms
+    }
+
+    /// Whether a read-only copy lacks a file of this writer, because another has deleted it there.
+    fn is_orphaned_deletion(&self, holder: &Holder, path: &str, entry: &Entry) -> bool {
+        !entry.kind.has_content()
+            && !self.receive_only
+            && holder.member().is_some_and(|id| !self.is_made_by(&id, entry))
+            && !self.view().vouches(holder, &self.replicas)
+            && self
+                .index
+                .get(path)
+                .is_some_and(|row| row.stray.is_none() && row.kind().has_content())
+    }
+
+    /// A restore from a read-only copy deletes nothing: it gives that copy the file again.
+    fn resist_deletion(
+        &mut self,
+        holder: &Holder,
+        path: &FolderPath,
+        deletion: &Entry,
+        turn: &mut Turn,
+    ) {
+        let id = holder.device();
+        let is_asked = self.copies.takes_orphans_of(&id) && self.wants.get(path).is_none();
+        if let Some(row) = self.index.get(path).filter(|_| is_asked) {
+            let entry = turn.entry(&deletion.version.joined(&row.entry.version), row.seen());
+            self.put(path, Row::new(entry, row.stamp), turn);
+        } else if let Some(member) = self.members.get_mut(&id) {
+            member.contested.insert(path.clone());
+            member.receipt.note(path, Some(Untaken::Orphan), &self.index);
+            self.note_refused(&id, path, deletion);
+        }
     }
 
     /// A member that expects its entry to be taken is told that this device lacks it.

@@ -89,6 +89,7 @@ impl Folder {
             ..FolderRow::unread(self.id, self.receive_only)
         };
         self.copies.describe(&mut row, &self.view(), &self.replicas);
+        row.safety.add_unread(self.schedule.unread().map(|path| &**path));
         row
     }
 

@@ -127,12 +127,6 @@ impl ExposureMemo {
             ..Safety::default()
         };
         self.add_unpublished(&mut safety, row, folder);
-        // The latest version of a busy file has not been read.
-        let unread = row.busy.iter().filter(|path| !safety.only_here_paths.contains(path));
-        let unread = Vec::from_iter(unread.cloned());
-        safety.only_here += unread.len() as u64;
-        safety.only_here_paths.extend(unread);
-        safety.only_here_paths.truncate(PATHS_SHOWN);
         safety
     }
 

@@ -40,6 +40,10 @@ pub(super) struct Copies {
     memo: CopiesMemo,
     /// What this device has not published.
     unpublished: Unpublished,
+    /// Its time on the monotonic clock.
+    unread_since: Option<Time>,
+    /// Whether the saves from before the start have been read.
+    has_caught_up: bool,
     /// Whether unpublished changes replace or delete published files.
     has_replaced_files: bool,
     /// The number of the user's last wait.
@@ -66,6 +70,9 @@ impl Copies {
         memo.senders.retain(|_| folder.wants.len() > 0);
         memo.saved_with = (state.tracked_since_ms, state.changes);
         memo.saved_ms = unix_ms;
+        if self.has_caught_up {
+            memo.published_ms = self.unpublished.since_ms.unwrap_or(unix_ms);
+        }
         state.copies = memo.clone();
     }
 
@@ -125,6 +132,23 @@ impl Copies {
             }
         }
         self.saving = Saving::Now;
+    }
+
+    /// Dates the saves that wait. Neither a sleep nor a restart makes them younger.
+    pub fn date_unread(
+        &mut self,
+        since: Option<Time>,
+        is_flushed: bool,
+        turn: &Turn,
+    ) -> Option<u64> {
+        self.has_caught_up |= is_flushed;
+        let is_same = std::mem::replace(&mut self.unread_since, since) == since;
+        let since_ms = turn.unix_ms.saturating_sub(turn.now.since(since?).as_millis() as u64);
+        let known_ms = match self.has_caught_up {
+            true => self.unpublished.since_ms.filter(|_| is_same),
+            false => Some(self.memo.published_ms),
+        };
+        Some(known_ms.into_iter().fold(since_ms, u64::min))
     }
 
     /// Notes how the disk differs from the index.

@@ -25,6 +25,7 @@ pub(super) fn memo(
         memo = migrate(state, index, is_outdated);
         memo.is_new = has_joined && memo.observations.is_empty();
         memo.dropped_at = mark;
+        memo.published_ms = unix_ms;
         memo.has_brought_files = !index.is_empty();
     } else if is_outdated {
         let recent = changed_since(memo.saved_ms, index);

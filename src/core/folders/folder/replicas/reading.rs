@@ -299,9 +299,10 @@ impl Replica {
                 may_revive && folder.index.get(&path).is_none() && !folder.is_ignored(&path, false);
             // It is early only if the clocks of the replica, the signer and this node all say so.
             let written_ms = at_ms.max(record.at_ms).max(stored.entry.version.latest());
-            let is_vouched = is_trusted || folder.trusted_signer_at(&signer, written_ms)
-// A checkpoint repeats what has been there before.
-|| self.log.ledger.get(&path).is_some_and(|slot| slot.stored == stored);
+            // A checkpoint repeats what has been there before.
+            let is_vouched = is_trusted
+                || folder.trusted_signer_at(&signer, written_ms)
+                || self.log.ledger.get(&path).is_some_and(|slot| slot.stored == stored);
             self.log.has_suspects |= !is_vouched;
             if stored.condition == Condition::Sound && (!is_vouched || revives) {
                 stored.condition = Condition::Unvouched;

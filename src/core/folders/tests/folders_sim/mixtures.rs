@@ -146,7 +146,13 @@ impl Mixture {
             Interruption => world.set_offline(i, true),
             Crash => world.begin(i, Accident::Crash),
             Pause => world.begin(i, Accident::Pause),
-            Pacing if !world.machines[i].receive_only => return world.pace(i).is_some(),
+            Pacing if !world.machines[i].receive_only => {
+                // The late notices of a storm would merge the saves.
+                world.stormy = false;
+                let waits = world.pace(i).is_some();
+                world.stormy = true;
+                return waits;
+            }
             Include if !world.machines[i].store.db.selection.keeps_whole(directory) => {
                 world.include(i, directory);
             }

@@ -83,11 +83,13 @@ impl World {
             let mut missing = folder.difference(&there);
             missing.all(|file| matches!(one, Device::Member(i) if !self.selects(*i, &file.path)))
         };
+        let lacking =
+            Vec::from_iter(holders.iter().map(|one| (one, &folder - &self.shared_on(*one))));
         for me in &holders {
             let Device::Member(i) = *me else { continue };
             let row = self.status(i).expect("the folder is open");
             let claims = Claims::of(&row);
-            let context = format!("missing claim of member {i}: {claims:?}\n{row:?}");
+            let context = format!("missing claim of member {i}: {claims:?}\n{lacking:?}\n{row:?}");
             assert_eq!(claims.is_up_to_date, has_its_part(me), "state: {context}");
             assert!(claims.is_synced || !holders.iter().all(has_its_part), "wait: {context}");
             let copies = holders.iter().filter(is_complete).count();

@@ -365,3 +365,34 @@ fn a_replacement_that_can_only_read_is_told_of_the_step_and_its_wait_ends() {
     world.take_from_read_only_copies(new);
     assert_eq!((world.files(new), world.row(new).pending(&[])), (world.files(DESK), vec![]));
 }
+
+#[test]
+fn a_paced_save_stays_only_here_during_a_pause() {
+    let mut world = synced(1, members(2));
+    let last = world.pace(LAPTOP).expect("a version waits");
+    world.begin(LAPTOP, Accident::Pause);
+    world.wait();
+    assert_eq!(world.row(LAPTOP).safety.only_here_paths, ["database0"]);
+    assert_eq!([LAPTOP, DESK].map(|i| world.row(i).copies()), [1, 1]);
+    world.end(LAPTOP, Accident::Pause);
+    world.wait();
+    assert_eq!((world.row(LAPTOP).copies(), &world.files(DESK)["database0"]), (2, &last));
+}
+
+#[test]
+fn a_deletion_that_only_a_read_only_copy_has_got_is_undone_by_the_restore() {
+    let mut world = synced(1, members(3));
+    world.set_role(NAS, FolderRole::Read);
+    world.write(LAPTOP, "letter");
+    world.wait();
+    world.crash(DESK, 0);
+    world.delete(LAPTOP, "letter");
+    world.wait();
+    world.remove(LAPTOP);
+    world.boot(DESK);
+    world.wait();
+    assert_eq!(world.row(DESK).safety.only_here_paths, ["letter"]);
+    world.take_from_read_only_copies(DESK);
+    assert!(world.files(NAS).contains_key("letter"));
+    assert_eq!((world.files(DESK), world.row(DESK).copies()), (world.files(NAS), 2));
+}
