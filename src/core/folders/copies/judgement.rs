@@ -181,6 +181,14 @@ impl FolderRow {
             }
             let behind = match self.receive_only {
                 true => self.has_orphans_for(holder).then_some(Reason::Behind(holder.id)),
+                // The report of a replica's disk outlasts the repair, and its answer is more recent.
+                false
+                    if holder.replica.is_some()
+                        && is_answering(holder)
+                        && holder.backlog == Some(0) =>
+                {
+                    None
+                }
                 false => self.behind(holder),
             };
             // Others write to a replica while this device is away.
