@@ -143,8 +143,8 @@ pub(super) struct Member {
     /// Paths at which the member's entry wins a conflict that this node has yet to settle. Until then, the member lacks
     /// this node's side of it.
     pub contested: BTreeSet<FolderPath>,
-    /// Paths at which the member's newer entry was ignored for lack of rights. They are reported as wanted, so that a
-    /// member that does not know its role never takes its changes for delivered.
+    /// Paths at which the member's newer entry was ignored for lack of rights. They are reported as
+    /// wanted, so that a member that does not know its role never takes its changes for delivered.
     pub refused: BTreeSet<FolderPath>,
     /// Whether wants depend on the member, and whether those of a restore do.
     pub supplies: bool,

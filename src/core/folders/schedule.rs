@@ -115,7 +115,7 @@ impl Schedule {
         }
     }
 
-    /// Begins anew, and remembers only which saves were waiting.
+    /// Restarts, and remembers only which saves were waiting.
     pub fn restart(&mut self, now: Time) {
         let old = std::mem::replace(self, Schedule::new(now));
         for path in old.busy(now) {
@@ -438,7 +438,8 @@ impl Schedule {
         self.scan_now(RULES_FILE.into(), Notice::default(), now);
     }
 
-    /// Whether the files whose wait is over have been read, unless they are written without a pause.
+    /// Whether the files whose wait is over have been read, unless they are written without a
+    /// pause.
     pub fn has_caught_up(&self, now: Time) -> bool {
         let may_rest = !self.moving.is_empty() && self.awaits_rest(now);
         self.pacing.next_due().is_none_or(|at| at > now)

@@ -181,7 +181,8 @@ impl FolderRow {
             }
             let behind = match self.receive_only {
                 true => self.has_orphans_for(holder).then_some(Reason::Behind(holder.id)),
-                // The report of a replica's disk outlasts the repair, and its answer is more recent.
+                // The report of a replica's disk outlasts the repair, and its answer is more
+                // recent.
                 false
                     if holder.replica.is_some()
                         && is_answering(holder)

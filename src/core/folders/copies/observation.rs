@@ -60,7 +60,7 @@ impl Unpublished {
     }
 }
 
-/// What a holder has at one moment.
+/// A snapshot of what a holder has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
     /// A number that grows with each change there. It is 0 for an older version.

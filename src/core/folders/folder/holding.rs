@@ -84,7 +84,8 @@ impl Folder {
         self.save_copies(turn);
     }
 
-    /// A member that was last heard to have this very index lacks nothing, whoever has delivered it.
+    /// A member that was last heard to have this very index lacks nothing, whoever has delivered
+    /// it.
     fn confirm_equal_members(&mut self, turn: &Turn) {
         for id in self.copies.equal_members(&self.index) {
             if !self.members.contains_key(&id)

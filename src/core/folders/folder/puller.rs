@@ -104,7 +104,8 @@ impl Folder {
         }
     }
 
-    /// Whether a holder's newer entry is taken. Of a read-only copy, the user must have asked for it.
+    /// Whether a holder's newer entry is taken. Of a read-only copy, the user must have asked for
+    /// it.
     fn accepts(&self, holder: &Holder, path: &str, entry: &Entry) -> bool {
         let id = holder.device();
         self.view().vouches(holder, &self.replicas)

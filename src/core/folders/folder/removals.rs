@@ -55,8 +55,9 @@ impl<'a> FolderView<'a> {
         self.state.removals.get(&removed.node).filter(|known| known.at_ms == removed.removal.at_ms)
     }
 
-    /// Whether what a removed writer has put on a replica at a time counts. A device that has joined
-    /// later with files of its own may have recovered an earlier state on purpose, so it asks.
+    /// Whether what a removed writer has put on a replica at a time counts. A device that has
+    /// joined later with files of its own may have recovered an earlier state on purpose, so it
+    /// asks.
     pub(super) fn trusted_signer_at(&self, id: &NodeId, written_ms: u64) -> bool {
         let removal = self.access.roster.as_ref().and_then(|roster| roster.dated_removals.get(id));
         removal.is_some_and(|removal| {
