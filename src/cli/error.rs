@@ -44,6 +44,8 @@ pub struct CliError {
     what: String,
     why: Vec<String>,
     remedy: String,
+    /// The code of the daemon's answer.
+    code: Option<Code>,
     /// Whether to print the error as JSON.
     json: bool,
 }
@@ -51,7 +53,14 @@ pub struct CliError {
 impl CliError {
     /// An error with all parts. Empty parts are not printed.
     pub fn new(exit: Exit, what: impl Into<String>, why: String, remedy: &str) -> CliError {
-        CliError { exit, what: what.into(), why: vec![why], remedy: remedy.into(), json: false }
+        CliError {
+            exit,
+            what: what.into(),
+            why: vec![why],
+            remedy: remedy.into(),
+            code: None,
+            json: false,
+        }
     }
 
     /// The command line or a setting is invalid.
@@ -64,7 +73,7 @@ impl CliError {
         let why = problems.0.iter().map(ToString::to_string).collect();
         let what = "invalid configuration".into();
         let remedy = explained();
-        CliError { exit: Exit::Usage, what, why, remedy, json: false }
+        CliError { exit: Exit::Usage, what, why, remedy, code: None, json: false }
     }
 
     /// An error answer of the daemon.
@@ -87,7 +96,7 @@ impl CliError {
         let fits = fits.map(|c| format!("{} has the id {}", c.label, c.id));
         // The daemon lists several configuration errors on indented lines.
         let why = problem.why.split("\n  ").map(str::to_owned).chain(fits).collect();
-        CliError { exit, what: problem.what, why, remedy, json: false }
+        CliError { exit, what: problem.what, why, remedy, code: Some(problem.code), json: false }
     }
 
     /// The error when printing failed. A closed pipe is no failure: the reader wants no more output.
@@ -130,6 +139,11 @@ impl CliError {
     pub fn in_short(&self) -> String {
         let all = std::iter::once(&self.what).chain(&self.why).filter(|text| !text.is_empty());
         all.map(String::as_str).collect::<Vec<_>>().join(": ")
+    }
+
+    /// Whether the daemon has answered that something does not exist, which may be the route.
+    pub fn is_not_found(&self) -> bool {
+        self.code == Some(Code::NotFound)
     }
 
     /// The exit status.

@@ -115,6 +115,7 @@ fn a_wait_for_one_device_names_the_folders_that_it_lacks() {
     desk.folder(&["add", "taxes"]);
     let waited = desk.try_folder(&["wait", "--for", "nas"]);
     assert!(waited.stderr.contains("taxes: it is not shared"), "{waited:?}");
+    assert_eq!(desk.folder_json(&["wait", "--for", "nas"])["unshared"][0], "taxes");
 }
 
 #[test]

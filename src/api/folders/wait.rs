@@ -65,6 +65,9 @@ pub struct FolderWaited {
     pub synced: bool,
     /// The result for each folder.
     pub folders: Vec<FolderWait>,
+    /// The names of the folders that were left out because none of the chosen members has them.
+    #[serde(default)]
+    pub unshared: Vec<String>,
 }
 
 /// The result of a wait for one folder. Its texts are untrusted until they are escaped.
@@ -110,7 +113,7 @@ async fn wait_for_folders(
         let waited = wait.assess(&folders)?;
         let expired = Instant::now() >= deadline;
         if let Some(waited) = waited.filter(|waited| waited.synced || expired) {
-            return answer(waited);
+            return answer(FolderWaited { unshared: wait.unshared(&all), ..waited });
         }
         match folders.iter().find(|folder| !wait.scanned.contains(&folder.path)) {
             Some(folder) => wait.scan(&context, folder, deadline).await?,
@@ -161,10 +164,16 @@ impl Wait<'_> {
                 remedy,
             ));
         }
-        let shared = all.iter().filter(|folder| {
-            self.members.is_empty() || self.members.iter().any(|who| has_member(folder, who))
-        });
-        Ok(shared.collect())
+        Ok(all.iter().filter(|folder| self.is_shared(folder)).collect())
+    }
+
+    fn is_shared(&self, folder: &Folder) -> bool {
+        self.members.is_empty() || self.members.iter().any(|who| has_member(folder, who))
+    }
+
+    fn unshared(&self, all: &[Folder]) -> Vec<String> {
+        let left_out = all.iter().filter(|folder| self.folder.is_none() && !self.is_shared(folder));
+        left_out.map(|folder| folder.name.clone()).collect()
     }
 
     /// The progress so far; none while a member may still be joining.
@@ -213,7 +222,7 @@ impl Wait<'_> {
             });
         }
         let synced = results.iter().all(|result| result.pending.is_empty());
-        Ok(FolderWaited { synced, folders: results })
+        Ok(FolderWaited { synced, folders: results, unshared: Vec::new() })
     }
 
     /// Scans a folder, unless the deadline comes first.

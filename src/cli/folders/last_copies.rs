@@ -37,9 +37,9 @@ pub fn before_removal(client: &Client, removed: &[HexId]) {
 fn flush(client: &Client) -> Vec<String> {
     match client.within(FLUSH_AWAITED).call(&op::flush_folders()) {
         Ok(done) => return done.left,
-        Err(error) if matches!(error.exit(), Exit::TimedOut | Exit::Internal) => unchecked(&error),
-        // An older daemon lacks the route. Any other refusal also ends the command itself.
-        Err(error) => log::debug!("cannot flush the folders: {}", error.in_short()),
+        // An older daemon lacks the route, and the command itself reports a missing daemon.
+        Err(error) if error.is_not_found() || error.exit() == Exit::NoDaemon => {}
+        Err(error) => unchecked(&error),
     }
     Vec::new()
 }

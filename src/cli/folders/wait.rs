@@ -36,16 +36,8 @@ pub fn wait(client: &Client, args: &WaitArgs) -> Result<(), CliError> {
         }
         pending.extend(folder.pending.iter().map(|what| format!("{}: {what}", folder.name)));
     }
-    if ask.folder.is_none() && !ask.members.is_empty() && !args.json {
-        let all = client.call(&op::folders())?.folders;
-        for other in
-            all.iter().filter(|one| waited.folders.iter().all(|done| done.path != one.path))
-        {
-            print_line_aside(&sentence(&format!(
-                "warning: {}: it is not shared with that device",
-                other.name
-            )));
-        }
+    for name in waited.unshared.iter().filter(|_| !args.json) {
+        print_line_aside(&sentence(&format!("warning: {name}: it is not shared with that device")));
     }
     if waited.synced {
         return Ok(());
