@@ -38,7 +38,7 @@ export function addTree(box: HTMLElement, offer: string, directory: HTMLInputEle
   }
 
   function check(path: string, bytes: number, ...label: (Node | string)[]): HTMLElement {
-    const input = h("input", { type: "checkbox", "data-choose": visible(path, 4096) });
+    const input = h("input", { type: "checkbox", checked: choice.has(path), "data-choose": visible(path, 4096) });
     input.addEventListener("change", () => {
       choice.set(path, input.checked, bytes);
       update();
