@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { inspect, SCREENS } from "./harness/inspect.mjs";
-import { photo, silence, video } from "./harness/media.mjs";
+import { noise, photo, silence, video, withThumbnail } from "./harness/media.mjs";
 import { suite } from "./harness/suite.mjs";
 import { until } from "./harness/wait.mjs";
 
@@ -22,7 +22,13 @@ const isDecoded = (image) => until("the picture is decoded", () => image.evaluat
 
 test("an offer shows its size, and only the checked directories are downloaded", world.page({}, async (visit, t, five) => {
   const { page } = visit;
+  const large = await noise(page, 800);
   const files = {
+    "2023/camera/upright.jpg": withThumbnail(large, await noise(page, 160)),
+    "2023/camera/turned.jpg": withThumbnail(large, await noise(page, 160), 6),
+    "2023/camera/damaged.jpg": withThumbnail(large, Buffer.from("ffd80000", "hex"), 8),
+    "2023/camera/plain.jpg": large,
+    "2023/camera/screen.png": await page.screenshot(),
     "2023/beach.jpg": await photo(page, 200),
     "2023/memo.wav": silence(3),
     "2024/may/Tram 28.jpg": await photo(page, 45),
@@ -39,7 +45,7 @@ test("an offer shows its size, and only the checked directories are downloaded",
   await five.bob.ask("folder", "add", theirs(five));
   await five.bob.ask("folder", "rescan", "photos");
   await five.bob.ask("folder", "share", "photos", "--with", "alice");
-  await page.click('[data-attention=offer]:has-text("MiB (") [data-fix=accept]');
+  await page.click('[data-attention=offer]:has-text("MiB ("):not(:has-text("at least")) [data-fix=accept]');
   await page.uncheck('[data-choose=""]');
   await page.waitForSelector('.choice .advice:has-text("0 B of")');
   await page.click('[aria-label="Open 2024"]');
@@ -69,16 +75,40 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     await page.selectOption("[name=folder-sort]", "largest");
     await page.waitForSelector('[data-entry="2024/may/film.webm"]:first-child');
     await page.click("[name=grid]");
-    await page.waitForSelector(".grid img");
     for (let number = 9; number >= 0; number -= 1) {
-      const image = page.locator(".grid img").nth(number);
-      await image.evaluate((one) => one.scrollIntoView({ block: "center" }));
-      await isDecoded(image);
+      const tile = page.locator('.grid [data-entry$=".jpg"]').nth(number);
+      await tile.evaluate((one) => one.scrollIntoView({ block: "center" }));
+      await tile.locator("canvas").waitFor();
     }
     await inspect(visit, `remote-grid-${screen}`);
     assert.ok(!existsSync(mine(five, "2024/may")));
   }));
 }
+
+test("the grid turns embedded thumbnails upright, falls back to the picture, and fetches each version once", world.page({}, async (visit, t, five) => {
+  const { page } = visit;
+  const ranges = [];
+  page.on("request", (request) => request.url().includes("/content?") && ranges.push(`${/camera%2F(\w+)/.exec(request.url())[1]} ${request.headers().range.slice(6)}`));
+  const redSide = (name) => entry(page, `2023/camera/${name}.jpg`).locator("canvas").evaluate((tile) => {
+    const { data } = tile.getContext("2d").getImageData(0, 0, tile.width, tile.width);
+    const [left, right] = [0, tile.width - 1].map((x) => data[4 * x] > 128);
+    return [["bottom", "right"], ["left", "top"]][Number(left)][Number(right)];
+  });
+  await browse(visit, five, { dir: "2023/camera", grid: 1 });
+  await page.locator(".grid canvas").nth(4).waitFor();
+  await page.click("[name=grid]");
+  await page.waitForSelector(".listing .versions");
+  await page.click("[name=grid]");
+  await page.locator(".grid canvas").nth(4).waitFor();
+  assert.deepEqual(await Promise.all(["upright", "turned", "damaged", "plain"].map(redSide)), ["left", "top", "bottom", "left"]);
+  assert.deepEqual(ranges.toSorted(), ["damaged 0-131071", "damaged 131072-", "plain 0-131071", "plain 131072-", "screen 0-", "turned 0-131071", "upright 0-131071"]);
+
+  await page.click("[name=grid]");
+  writeFileSync(theirs(five, "2023/camera/upright.jpg"), readFileSync(theirs(five, "2023/camera/turned.jpg")));
+  await five.bob.ask("folder", "wait", "photos");
+  await page.click("[name=grid]");
+  assert.equal(await redSide("upright"), "top");
+}));
 
 test("a remote video is sought without loading what lies before", world.page({}, async (visit, t, five) => {
   const { page } = visit;

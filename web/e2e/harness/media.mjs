@@ -16,6 +16,27 @@ export async function photo(page, hue) {
   return Buffer.from(address.split(",")[1], "base64");
 }
 
+/** A JPEG of noise, which compresses as badly as a camera's photo. Its left half is red. */
+export async function noise(page, pixels) {
+  const address = await page.evaluate((width) => {
+    const canvas = Object.assign(document.createElement("canvas"), { width, height: width * 0.75 });
+    const dots = new ImageData(width, canvas.height);
+    new Uint32Array(dots.data.buffer).forEach((_, at, all) => (all[at] = (Math.random() * 2 ** 16 << 8) | (at % width < width / 2 ? 0xff_00_00_ff : 0xff_00_00_00)));
+    canvas.getContext("2d").putImageData(dots, 0, 0);
+    return canvas.toDataURL("image/jpeg", 0.9);
+  }, pixels);
+  return Buffer.from(address.split(",")[1], "base64");
+}
+
+/** Adds an Exif segment to a JPEG: the orientation, and then the offset and length of the thumbnail. */
+export function withThumbnail(jpeg, thumbnail, orientation = 1) {
+  const head = Buffer.from(`ffd8 ffe1 0000 457869660000 4d4d002a00000008 0001 0112000300000001000${orientation}0000 0000001a
+    0002 020100040000000100000038 020200040000000100000000 00000000`.replaceAll(/\s/g, ""), "hex");
+  head.writeUInt16BE(head.length - 4 + thumbnail.length, 4);
+  head.writeUInt32BE(thumbnail.length, head.length - 8);
+  return Buffer.concat([head, thumbnail, jpeg.subarray(2)]);
+}
+
 const number = (value) => Buffer.from(value.toString(16).padStart(8, "0"), "hex");
 
 /** An element of Matroska's container. */

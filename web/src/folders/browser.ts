@@ -9,7 +9,7 @@ import { save } from "../save";
 import type { Folder, FolderListing, FolderVersions, ListedEntry as Entry } from "../shapes";
 import { attempt } from "../toast";
 import { count, size, time, visible } from "../words";
-import { download, type Readable } from "./content";
+import { download, readable } from "./content";
 import { freePath, openHistory, openPreview, openVersions } from "./load";
 import { deletedFiles } from "./listing";
 import { Thumbnails } from "./thumbnails";
@@ -17,8 +17,6 @@ import { placeWords, silentLine, unaskedLine } from "./words";
 
 const PAGE = 100;
 const TYPING_MS = 200;
-/** A larger picture is loaded only for its preview. */
-const THUMBNAIL_BYTES = 32 << 20;
 const SORTS = [["", "By name"], ["newest", "Newest first"], ["largest", "Largest first"]];
 
 interface Page {
@@ -87,7 +85,7 @@ export class FileBrowser {
     this.#sort.value = this.#place.sort;
     this.#sort.hidden = this.#place.deleted !== "";
     this.#thumbnails?.stop();
-    this.#thumbnails = this.#place.grid ? new Thumbnails(this.#place.folder) : undefined;
+    this.#thumbnails = this.#place.grid ? new Thumbnails() : undefined;
     this.#list.classList.toggle("grid", this.#place.grid !== "");
     this.#list.replaceChildren();
     setAttr(this.#grid, "aria-pressed", String(this.#place.grid !== ""));
@@ -192,8 +190,8 @@ export class FileBrowser {
     const path = entry.path ?? "";
     const label = visible(dir && (deleted || !search) ? relative.slice(dir.length + 1) : relative, 300);
     const isDirectory = kind === "directory";
-    const hasPicture = entry.media_type?.startsWith("image/") && entry.bytes <= THUMBNAIL_BYTES;
-    const picture = grid && h("span", { class: "picture" }, icon(isDirectory ? "folders" : "files"), hasPicture && this.#thumbnails?.add(h("img", { alt: "", decoding: "async" }), readable(entry)));
+    const picture = grid && h("span", { class: "picture" }, icon(isDirectory ? "folders" : "files"));
+    if (picture && entry.bytes > 0 && entry.media_type?.startsWith("image/")) this.#thumbnails?.add(picture, entry);
     const name = isDirectory
       ? h("a", { class: "peer name", href: addressOf("folders", { folder, dir: relative, sort, grid }) }, picture, label)
       : kind === "file" ? h("button", { type: "button", class: "link peer name", onclick: () => this.#preview(relative) }, picture, label) : h("span", { class: "peer" }, picture, label);
@@ -211,9 +209,6 @@ export class FileBrowser {
         mayDownload && button("Download", "small save", () => (here === "none" ? download(folder, entry) : save(path, label, isDirectory)))));
   }
 }
-
-/** A file on this disk is read as it is there. */
-const readable = ({ path, content, here }: Entry): Readable => ({ path, content: here === "none" ? content : null });
 
 async function filesPage({ folder, dir, search, sort, after }: Place): Promise<Page> {
   const query = Object.entries({ folder, dir: search ? "" : dir, search, sort, after, limit: `${PAGE}` }).filter(([, value]) => value);

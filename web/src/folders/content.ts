@@ -1,8 +1,8 @@
 // The addresses at which a browser reads the files of a folder, also those that only other devices have.
 
-import { post } from "../api";
+import { post, Refused, send } from "../api";
 import { h } from "../dom";
-import type { FolderKey } from "../shapes";
+import type { FolderKey, ListedEntry } from "../shapes";
 import { attempt } from "../toast";
 
 /** A file. Without `content`, it is the current version. */
@@ -11,9 +11,19 @@ export interface Readable {
   content?: string | null;
 }
 
+/** A file on this disk is read as it is there. */
+export const readable = ({ path, content, here }: ListedEntry): Readable => ({ path, content: here === "none" ? content : null });
+
 /** The request for a file, as `send` takes it. */
-export const contentRequest = ({ path, content }: Readable): string =>
+const contentRequest = ({ path, content }: Readable): string =>
   `folders/content?${new URLSearchParams({ path: path ?? "", ...(content ? { content } : {}) })}`;
+
+/** Reads a range of a file, such as "0-99"; all of it if the range is empty. */
+export async function readContent(file: Readable, range: string, signal: AbortSignal | null = null): Promise<ArrayBuffer> {
+  const answer = await send(contentRequest(file), { signal, headers: range ? { Range: `bytes=${range}` } : {} });
+  if (!answer.ok) throw new Refused((await answer.json()).error);
+  return answer.arrayBuffer();
+}
 
 /** A key for addresses. Pictures and downloads are requested without the page key. */
 export const keyOf = async (folder: string): Promise<string> => (await post<FolderKey>("folders/key", { folder })).key;

@@ -1,11 +1,10 @@
 // Shows a file of a folder. The browser decodes pictures, sound and video; all else is shown as plain text.
 
-import { Refused, send } from "../api";
 import { sheet } from "../dialog";
 import { button, h, muted, partOf, setText } from "../dom";
 import { failureOf } from "../failure";
 import { size, visible, visibleLines } from "../words";
-import { addressOfContent, contentRequest, download, keyOf, type Readable } from "./content";
+import { addressOfContent, download, keyOf, type Readable, readContent } from "./content";
 
 const TEXT_BYTES = 100_000;
 
@@ -17,11 +16,7 @@ export interface Previewed extends Readable {
 }
 
 /** The first bytes of a file. */
-async function beginning(file: Previewed, bytes: number): Promise<ArrayBuffer> {
-  const answer = await send(contentRequest(file), file.bytes > bytes ? { headers: { Range: `bytes=0-${bytes - 1}` } } : {});
-  if (!answer.ok) throw new Refused((await answer.json()).error);
-  return answer.arrayBuffer();
-}
+const beginning = (file: Previewed, bytes: number): Promise<ArrayBuffer> => readContent(file, file.bytes > bytes ? `0-${bytes - 1}` : "");
 
 /** The text of these bytes; null if they are none. The last character may be cut. */
 function textOf(bytes: ArrayBuffer): string | null {
