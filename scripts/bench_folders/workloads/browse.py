@@ -54,10 +54,7 @@ class Browser(Pair):
 
 class KithOnDemand(Kith, Browser):
     def join(self) -> None:
-        self.wait(lambda: self.scanned("a"))
-        self.command("b", "folder", "join", self.ticket, self.copy, "--on-demand")
-        self.wait(lambda: self.ask("a", "folders")["folders"][0]["members"])
-        self.command("a", "folder", "wait")
+        self.join_on_demand()
 
     def cat(self, one_byte: bool) -> list[object]:
         return [self.program, "folder", "cat", self.copy / FILM]

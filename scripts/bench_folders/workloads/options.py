@@ -18,6 +18,7 @@ GROUPS = {
     "home": [f"home.{step.name}" for steps in HOME for step in steps],
     "lan": [f"lan.{step.name}" for steps in LAN for step in steps],
     "browse": ["browse"],
+    "partial": ["partial.grid", "partial.include"],
     "scale": ["scale"],
     "idle": ["idle"],
 }
@@ -53,7 +54,12 @@ def add_arguments(parser: ArgumentParser) -> None:
         parser.add_argument(flag, type=positive, default=default, metavar="N", help=f"{about} ({default})")
     parser.add_argument("--syncthing-rounds", type=positive, metavar="N", help="fewer rounds for Syncthing (--rounds)")
     parser.add_argument(
-        "--baseline", type=executable, action="append", default=[], metavar="PATH", help="home, lan: also this kith"
+        "--baseline",
+        type=executable,
+        action="append",
+        default=[],
+        metavar="PATH",
+        help="home, lan, partial: also this kith",
     )
     parser.add_argument("--tree", type=Path, metavar="DIR", help="home, lan: use this directory as the source tree")
     parser.add_argument(
@@ -90,6 +96,8 @@ def resolve(parser: ArgumentParser, args: Namespace, systems: Collection[str], w
         args.only = [system for system in args.only if system != "rclone"]
     if args.what == ["browse"]:
         args.only = [system for system in args.only if system in ("kith", "rclone")]
+    if set(args.what) <= set(GROUPS["partial"]):
+        args.only = [system for system in args.only if system.startswith("kith")]
     if args.what == ["scale"] and not args.scale_syncthing:
         args.only = [system for system in args.only if system == "kith"]
     check_programs(args.only)

@@ -150,6 +150,12 @@ class Kith(Pair):
     def join(self) -> None:
         self.command("b", "folder", "join", self.ticket, self.copy)
 
+    def join_on_demand(self) -> None:
+        self.wait(lambda: self.scanned("a"))
+        self.command("b", "folder", "join", self.ticket, self.copy, "--on-demand")
+        self.wait(lambda: self.ask("a", "folders")["folders"][0]["members"])
+        self.command("a", "folder", "wait")
+
     def scanned(self, side: str) -> int | None:
         for folder in self.ask(side, "folders").get("folders", []):
             if folder["state"] in ("alone", "up_to_date") and not folder.get("scanning"):

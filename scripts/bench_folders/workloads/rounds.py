@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from . import pairs
+from . import pairs, partial
 from .browse import Browser, KithOnDemand, Rclone, browse
 from .idle import idle
 from .inputs import Inputs
@@ -93,6 +93,20 @@ def run_browse(report: Report, directory: Path, args: Namespace) -> None:
         browse(table, system, systems[system], directory, args)
 
 
+def run_partial(report: Report, directory: Path, args: Namespace) -> None:
+    baselines = {f"kith {path}": pairs.other_kith(Path(path)) for path in args.baseline}
+    systems: dict[str, type[Pair]] = {"kith": pairs.Kith, **baselines}
+    table = report.table("A device with files on demand, on an unthrottled link.")
+    for row, measure in (partial.STEPS[name] for name in args.what if name in partial.STEPS):
+        for system in turns(args, systems):
+            try:
+                with running(systems[system], directory, None, args.limit) as pair:
+                    assert isinstance(pair, pairs.Kith)
+                    table.add(row, system, *measure(pair))
+            except Failed as failure:
+                table.fail(row, system, failure)
+
+
 def run_idle(report: Report, directory: Path, args: Namespace) -> None:
     """One round, because the window is already an average."""
     systems: dict[str, type[Pair]] = {}
@@ -120,6 +134,7 @@ def run(report: Report, args: Namespace) -> None:
             suite.run(report, inputs, args)
         if "browse" in args.what:
             run_browse(report, directory, args)
+        run_partial(report, directory, args)
         if "scale" in args.what:
             run_scale(report, args)
         if "idle" in args.what:
