@@ -377,6 +377,13 @@ impl Driver for FoldersDriver {
             Effect::AskDisk { folder, number, task } => {
                 actor.enqueue(folder, ctx, |batch| batch.tasks.push((number, task)))
             }
+            Effect::Decided { folder, path, cause } => {
+                log::debug!(
+                    "{}: {}",
+                    actor.name_of(folder),
+                    crate::text::escape(&format!("{path}: {cause}"))
+                )
+            }
             Effect::Warn { folder, problem } => actor.warn(folder, &problem, ctx),
             Effect::Prepare { folder, path, content } => {
                 actor.prepare(NewContent { folder, path, content }, ctx);

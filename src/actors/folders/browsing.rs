@@ -11,22 +11,22 @@ use super::commands::Caller;
 use super::requests::{Later, refused};
 use crate::folders::FolderId;
 use crate::folders::browsing::listing::ListQuery;
-use crate::folders::browsing::{BrowseError, DiskTask, Errand, FreeReport, Outcome};
+use crate::folders::browsing::{BrowseError, DiskTask, FreeReport, Outcome, Request};
 use crate::folders::event::Event;
 use crate::store::folders::{Folder, FolderStore};
 use crate::wire::bounded::Text;
 
-/// Takes the result of an errand.
+/// Takes the result of a request.
 pub(super) type Sequel =
     Box<dyn FnOnce(&mut Folders, Result<Outcome, BrowseError>, &mut Context<Folders>)>;
 
-const MISMATCH: &str = "each errand has its own kind of outcome";
+const MISMATCH: &str = "each request has its own kind of outcome";
 
 impl Folders {
-    /// Hands the core an errand, and goes on with its outcome.
+    /// Hands the core a request, and goes on with its outcome.
     fn browse<T: 'static>(
         &mut self,
-        (folder, errand): (FolderId, Errand),
+        (folder, request): (FolderId, Request),
         caller: Caller<T>,
         ctx: &mut Context<Self>,
         then: impl FnOnce(&mut Self, Outcome, Caller<T>, &mut Context<Self>) + 'static,
@@ -37,7 +37,7 @@ impl Folders {
             Err(why) => caller.answer(Err(refused(why))),
         });
         self.sequels.insert(job, sequel);
-        let event = Event::Browse { folder, job, errand };
+        let event = Event::Browse { folder, job, request };
         match self.opening.get_mut(&folder) {
             Some(waiting) => waiting.push(event),
             None => self.handle_event(event, ctx),
@@ -54,7 +54,9 @@ impl Folders {
         let workers = match task {
             DiskTask::List(_) => &self.ports.looks,
             DiskTask::Untag(..) | DiskTask::Remove(_) => &self.ports.writer,
-            DiskTask::Check(..) | DiskTask::Stock { .. } | DiskTask::Sweep(_) => &self.ports.long,
+            DiskTask::Check(..) | DiskTask::Inventory { .. } | DiskTask::Sweep(_) => {
+                &self.ports.long
+            }
         };
         let call = move |store: &FolderStore| store.browse(&folder, &task);
         workers.lane(folder.0).run(ctx, call, move |actor, result, ctx| {
@@ -91,8 +93,8 @@ impl Folders {
         caller: Caller<FolderListing>,
         ctx: &mut Context<Self>,
     ) {
-        let errand = Errand::List(query.clone());
-        self.browse((folder, errand), caller, ctx, move |actor, outcome, caller, ctx| {
+        let request = Request::List(query.clone());
+        self.browse((folder, request), caller, ctx, move |actor, outcome, caller, ctx| {
             let Outcome::Pages(pages, silent) = outcome else { unreachable!("{MISMATCH}") };
             let path = query.path.to_string();
             let call = move |store: &FolderStore| store.listing(&folder, &query, pages);
@@ -153,7 +155,7 @@ impl Handler<ReadPart> for Folders {
         let (file, content, part) = ((folder, wanted.path.clone()), wanted.content, wanted.part);
         let fetch = move |actor: &mut Self, caller: Caller<PartRead>, ctx: &mut Context<Self>| {
             actor.browse(
-                (folder, Errand::Read(wanted)),
+                (folder, Request::Read(wanted)),
                 caller,
                 ctx,
                 |actor, outcome, caller, _| {
@@ -191,8 +193,8 @@ impl Handler<FreePath> for Folders {
 
     fn handle(&mut self, FreePath(named): FreePath, ctx: &mut Context<Self>) -> Self::Result {
         self.with_folder(&named, ctx, |actor, known, path, caller, ctx| {
-            let errand = (known.key.id(), Errand::Free(path));
-            actor.browse(errand, caller, ctx, |_, outcome, caller, _| {
+            let request = (known.key.id(), Request::Free(path));
+            actor.browse(request, caller, ctx, |_, outcome, caller, _| {
                 let Outcome::Freed(report) = outcome else { unreachable!("{MISMATCH}") };
                 caller.answer(Ok(report));
             })

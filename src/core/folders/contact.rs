@@ -82,14 +82,14 @@ pub(super) struct Contact {
     pub told: Stamps,
     /// Number of changes that the member had yet to deliver when the link closed.
     pub owed: usize,
-    /// Number of those that could not be applied. It counts only while `troubles` has any.
+    /// Number of those that could not be applied. It counts only while `errors` has any.
     pub failing: usize,
     /// How many of those have found the disk full.
     pub unfitting: usize,
     /// The size of all that it has yet to deliver, if some of that finds the disk full.
     pub unfitting_bytes: u64,
     /// The first of them, each with the reason.
-    pub troubles: BTreeMap<FolderPath, Box<str>>,
+    pub errors: BTreeMap<FolderPath, Box<str>>,
     urgency: Urgency,
     due: Time,
     /// The end of the wait after a failure.
@@ -116,7 +116,7 @@ impl Contact {
             failing: 0,
             unfitting: 0,
             unfitting_bytes: 0,
-            troubles: BTreeMap::new(),
+            errors: BTreeMap::new(),
             urgency: Urgency::Change,
             due: now,
             not_before: now,
@@ -171,7 +171,7 @@ impl Contact {
         self.not_before = now;
         if sighting.is_none() {
             self.owed = 0;
-            self.troubles.clear();
+            self.errors.clear();
             self.end_wait();
         }
         sighting.is_some()
@@ -200,7 +200,7 @@ impl Contact {
     /// The link has closed after both sides had exchanged all entries. `confirmed`: whether the member has applied them.
     pub fn finished(&mut self, confirmed: bool, now: Time) {
         self.standing = Standing::Idle;
-        self.troubles.clear();
+        self.errors.clear();
         self.failures = 0;
         self.not_before = now;
         self.plan(
@@ -232,7 +232,7 @@ impl Contact {
     pub fn declined(&mut self, now: Time) {
         self.met();
         self.standing = Standing::Absent;
-        self.troubles.clear();
+        self.errors.clear();
         self.plan(Urgency::Routine, now + ABSENT_EVERY);
     }
 

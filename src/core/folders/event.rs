@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::browsing::{BrowseError, DiskResult, DiskTask, Errand, Outcome};
+use super::browsing::{BrowseError, DiskResult, DiskTask, Outcome, Request};
+use super::cause::Cause;
 use super::entry::{Content, Kind};
 use super::frame::FolderFrame;
 use super::history::{Cursor, Fate, Page};
@@ -301,7 +302,7 @@ pub enum Event {
         /// The number under which the answer comes.
         job: u64,
         /// The request.
-        errand: Errand,
+        request: Request,
     },
     /// [`Effect::AskDisk`] is done.
     DiskAnswered {
@@ -632,7 +633,7 @@ pub enum Effect {
         /// The result.
         outcome: Result<Outcome, BrowseError>,
     },
-    /// List, check or remove files for an errand or a member. `DiskAnswered` follows.
+    /// List, check or remove files for a request or a member. `DiskAnswered` follows.
     AskDisk {
         /// The folder.
         folder: FolderId,
@@ -640,6 +641,15 @@ pub enum Effect {
         number: u64,
         /// The task.
         task: DiskTask,
+    },
+    /// Write a decision to the debug log.
+    Decided {
+        /// The folder.
+        folder: FolderId,
+        /// The path.
+        path: FolderPath,
+        /// The reason.
+        cause: Cause,
     },
     /// Log a problem that has just begun.
     Warn {

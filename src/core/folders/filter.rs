@@ -248,6 +248,19 @@ fn readings(line: &[u8]) -> Vec<u8> {
     lines.into_iter().flat_map(|line| line.into_iter().chain([b'\n'])).collect()
 }
 
+/// What a path is on one device. The states are ordered by how much of it is synced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PathState {
+    /// It is no part of the folder.
+    Ignored,
+    /// It is excluded or private: the others may have it, but it is neither downloaded nor sent.
+    Excluded,
+    /// It is not downloaded, but what is saved there is sent, and kept from then on.
+    OnDemand,
+    /// It is synced in both directions.
+    Kept,
+}
+
 /// Everything that keeps paths out of a folder on this node. It applies in both directions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
@@ -273,19 +286,27 @@ impl Filter {
             || self.rules_out(path, directory)
     }
 
-    /// Whether a member's state of a path is not taken: it is left out, or not asked for yet.
-    pub fn declines(&self, path: &str, directory: bool, index: &Index) -> bool {
-        let is_known = |path: &str| index.get(path).is_some();
+    /// What a path is. A file that is in the index is kept, even in a directory on demand.
+    pub fn state(&self, path: &str, directory: bool, index: &Index) -> PathState {
+        if self.rules_out(path, directory) {
+            return PathState::Ignored;
+        }
+        match self.selection.state(path) {
+            PathState::OnDemand if self.is_needed(path, index) => PathState::Kept,
+            state => state,
+        }
+    }
+
+    /// Whether a path is downloaded although nobody has asked for it.
+    fn is_needed(&self, path: &str, index: &Index) -> bool {
         // What is saved here later must find its rules.
-        let applies =
-            |name| name == RULES_FILE || name == GIT_RULES_FILE && self.ignoring.gitignore;
-        self.ignores(path, directory)
-            || self.selection.defers(path)
-                && !applies(split(path).1)
-                && !is_known(path)
-                && !original_of(path).is_some_and(|original| is_known(&original))
-                // A local file must give way to a member's directory.
-                && index.file_above(path).is_none()
+        let name = split(path).1;
+        let has_rules = name == RULES_FILE || name == GIT_RULES_FILE && self.ignoring.gitignore;
+        // A local file must give way to a member's directory.
+        has_rules
+            || index.get(path).is_some()
+            || original_of(path).is_some_and(|original| index.get(&original).is_some())
+            || index.file_above(path).is_some()
     }
 
     /// Whether a path is left out whatever the user selects.

@@ -61,18 +61,18 @@ pub struct Row {
     pub stamp: Option<Stamp>,
     /// What is on this disk instead of `entry`. This local change is not published: the folder is receive-only, or
     /// the change is settling or held.
-    pub stray: Option<Box<Seen>>,
+    pub local_change: Option<Box<Seen>>,
 }
 
 impl Row {
     /// A row for a path at which this disk has what `entry` says.
     pub fn new(entry: Entry, stamp: Option<Stamp>) -> Row {
-        Row { entry, stamp, stray: None }
+        Row { entry, stamp, local_change: None }
     }
 
     /// What is on this disk.
     pub fn seen(&self) -> Seen {
-        self.stray.as_deref().cloned().unwrap_or_else(|| Seen::of(&self.entry))
+        self.local_change.as_deref().cloned().unwrap_or_else(|| Seen::of(&self.entry))
     }
 
     /// Whether members know this entry. Otherwise the path exists only on this node.
@@ -82,17 +82,17 @@ impl Row {
 
     /// Whether this row says nothing. Such a row is not kept.
     pub fn is_blank(&self) -> bool {
-        !self.is_shared() && self.stray.is_none()
+        !self.is_shared() && self.local_change.is_none()
     }
 
     /// Whether this row only records a deletion.
     pub fn is_tombstone(&self) -> bool {
-        !self.entry.kind.is_live() && self.stray.is_none()
+        !self.entry.kind.is_live() && self.local_change.is_none()
     }
 
     /// The kind of what is on this disk.
     pub fn kind(&self) -> &Kind {
-        self.stray.as_ref().map_or(&self.entry.kind, |stray| &stray.kind)
+        self.local_change.as_ref().map_or(&self.entry.kind, |local_change| &local_change.kind)
     }
 }
 
@@ -133,7 +133,7 @@ impl Summary {
             priority: row.is_shared().then(|| Priority::of(path, &row.entry.kind)),
             on_disk: match row.kind() {
                 Kind::Deleted => OnDisk::Nothing,
-                kind if kind.has_content() && row.stray.is_none() => OnDisk::File,
+                kind if kind.has_content() && row.local_change.is_none() => OnDisk::File,
                 _ => OnDisk::Other,
             },
             tombstone: row.is_tombstone(),
@@ -164,10 +164,10 @@ pub struct Index {
     /// Number of shared rows in each bucket, by priority.
     shared: Vec<[usize; Priority::ALL.len()]>,
     totals: Totals,
-    /// Paths whose rows have a [`Row::stray`].
-    strays: BTreeSet<FolderPath>,
+    /// Paths whose rows have a [`Row::local_change`].
+    local_changes: BTreeSet<FolderPath>,
     /// Number of files and links among them.
-    stray_files: usize,
+    edited_files: usize,
     /// Number of those at which a published file should be.
     replaced_files: usize,
     /// The conflict copies of git's references and indexes.
@@ -183,8 +183,8 @@ impl Default for Index {
             digest: 0,
             shared: vec![Default::default(); BUCKETS],
             totals: Totals::default(),
-            strays: BTreeSet::new(),
-            stray_files: 0,
+            local_changes: BTreeSet::new(),
+            edited_files: 0,
             replaced_files: 0,
             diverged: BTreeSet::new(),
             tombstones: 0,
@@ -233,10 +233,10 @@ impl Index {
             self.diverged.insert(path.clone());
         }
         self.tombstones += usize::from(row.is_tombstone());
-        if row.stray.is_some() {
-            self.stray_files += usize::from(row.kind().has_content());
+        if row.local_change.is_some() {
+            self.edited_files += usize::from(row.kind().has_content());
             self.replaced_files += usize::from(row.entry.kind.has_content());
-            self.strays.insert(path);
+            self.local_changes.insert(path);
         }
     }
 
@@ -260,16 +260,16 @@ impl Index {
         self.totals.count(path, old.kind(), u64::wrapping_sub);
         self.diverged.remove(path);
         self.tombstones -= usize::from(old.is_tombstone());
-        if old.stray.is_some() {
-            self.stray_files -= usize::from(old.kind().has_content());
+        if old.local_change.is_some() {
+            self.edited_files -= usize::from(old.kind().has_content());
             self.replaced_files -= usize::from(old.entry.kind.has_content());
-            self.strays.remove(path);
+            self.local_changes.remove(path);
         }
     }
 
     /// The paths with unpublished local changes.
-    pub fn strays(&self) -> &BTreeSet<FolderPath> {
-        &self.strays
+    pub fn local_changes(&self) -> &BTreeSet<FolderPath> {
+        &self.local_changes
     }
 
     /// Number of those at which a published file should be.
@@ -278,8 +278,8 @@ impl Index {
     }
 
     /// Number of those at which this disk has a file or link.
-    pub(super) fn stray_files(&self) -> usize {
-        self.stray_files
+    pub(super) fn edited_files(&self) -> usize {
+        self.edited_files
     }
 
     /// The conflict copies of git's references and indexes.

@@ -11,6 +11,7 @@ pub mod anchors;
 mod area;
 pub mod browsing;
 mod burst;
+pub mod cause;
 mod conflict;
 mod contact;
 pub mod copies;
@@ -181,7 +182,10 @@ impl Folders {
 
     /// The status of each folder.
     pub fn rows(&self, now: Time) -> Vec<FolderRow> {
-        self.folders.values().map(|folder| folder.row(now, self.calendar.unix_ms(now))).collect()
+        self.folders
+            .values()
+            .map(|folder| folder.status().row(now, self.calendar.unix_ms(now)))
+            .collect()
     }
 
     /// The folders with files that have changed recently, and whose next version may wait.
@@ -197,8 +201,8 @@ impl Folders {
     /// Members that are online and may change a folder.
     pub fn writers(&self, folder: &FolderId) -> Vec<NodeId> {
         let folder = self.folders.get(folder).into_iter();
-        let writers =
-            folder.flat_map(|folder| folder.online().filter(|id| folder.view().may_write(id)));
+        let writers = folder
+            .flat_map(|folder| folder.status().online().filter(|id| folder.view().may_write(id)));
         writers.collect()
     }
 
@@ -310,11 +314,12 @@ impl Folders {
             Event::SharesSaved(result) => self.sharing.saved(result, self.now, out),
             Event::Share { job, command } => self
                 .on_sharing(|sharing, around, rng| sharing.command(job, command, around, rng, out)),
-            Event::Browse { folder, job, errand } => {
+            Event::Browse { folder, job, request } => {
                 let is_offered = !self.folders.contains_key(&folder);
                 let offers = is_offered.then(|| self.offers()).into_iter().flatten();
                 let offer = offers.into_iter().find(|row| row.offer.key.id() == folder);
-                let begun = self.browsing.begin((folder, job), errand, offer, &surroundings!(self));
+                let begun =
+                    self.browsing.begin((folder, job), request, offer, &surroundings!(self));
                 out.extend(begun.err().map(|why| Effect::Browsed { job, outcome: Err(why) }));
             }
             Event::DiskAnswered { number, result } => {
@@ -361,7 +366,7 @@ impl Folders {
             }
             Event::Flush => self.on_all(out, Folder::flush),
             Event::ConfirmDeletes { folder, on } => {
-                self.tell(folder, out, |folder, _| folder.confirm_deletes = on)
+                self.tell(folder, out, |folder, _| folder.set_confirm_deletes(on))
             }
             Event::Command { folder, job, command } => {
                 if self
@@ -391,9 +396,9 @@ impl Folders {
             Event::Reviewed { folder, removed, accepted } => {
                 self.tell(folder, out, |folder, turn| folder.reviewed(&removed, accepted, turn))
             }
-            Event::Pruned(folder) => self.tell(folder, out, |folder, _| folder.pruned()),
+            Event::Pruned(folder) => self.tell(folder, out, |folder, _| folder.upkeep.pruned()),
             Event::Tidied { folder, usage, open } => {
-                self.tell(folder, out, |folder, turn| folder.tidied(usage, open, turn))
+                self.tell(folder, out, |folder, turn| folder.upkeep.tidied(usage, open, turn))
             }
             Event::History { folder, reader, page } => self.page_read(folder, reader, page, out),
             Event::Staged(events) => events.into_iter().for_each(|event| self.route(event, out)),
@@ -415,8 +420,9 @@ impl Folders {
                     self.missed(&request, &peer, Miss::Lacks);
                 }
             }
-            Event::Needs { folder, path, content, part } => self
-                .tell(folder, out, |open, _| open.needs(&FilePart { folder, path, content, part })),
+            Event::Needs { folder, path, content, part } => self.tell(folder, out, |open, _| {
+                open.puller.needs(&FilePart { folder, path, content, part })
+            }),
             Event::Freed { folder, bytes } => self.requests.freed(folder, bytes),
             Event::Applied { folder, path, stamp, kept } => {
                 self.tell(folder, out, |folder, turn| folder.applied(&path, stamp, kept, turn))
@@ -499,7 +505,7 @@ impl Folders {
             link.note_named(*folder);
         }
         let about = frame.conversation().and_then(|id| self.folders.get(&id));
-        if about.is_some_and(|folder| !folder.talks_to(&peer)) {
+        if about.is_some_and(|folder| !folder.view().talks_to(&peer)) {
             return;
         }
         if matches!(frame, FolderFrame::Entries { .. } | FolderFrame::Taken { .. }) {
@@ -706,7 +712,7 @@ impl Folders {
         let offers = self.sharing.demands(&self.graph, now);
         let notified = farewells.chain(offers).filter(|id| !self.access.is_held(id));
         let notified = notified.map(|member| (member, Urgency::Change));
-        let contacts = self.folders.values().flat_map(|folder| folder.demands(self.home.me, now));
+        let contacts = self.folders.values().flat_map(|folder| folder.demands(now));
         let mut demands = BTreeMap::new();
         let asked = self.browsing.demands().map(|member| (member, Urgency::Job));
         for (peer, urgency) in contacts.chain(notified).chain(asked) {

@@ -158,7 +158,7 @@ impl Folders {
 
     pub(super) fn missed(&mut self, part: &FilePart, peer: &Holder, miss: Miss) {
         if let Some(folder) = self.folders.get_mut(&part.folder) {
-            folder.missed(part, peer, miss);
+            folder.puller.missed(part, peer, miss);
         }
     }
 }

@@ -35,8 +35,8 @@ impl FolderStore {
             DiskTask::Check(files, tag) => {
                 DiskResult::Check(freeing::check(&open_root(&site)?, files, *tag)?)
             }
-            DiskTask::Stock { path, after, tag } => {
-                DiskResult::Stock(freeing::stock(&open_root(&site)?, path, after, *tag)?)
+            DiskTask::Inventory { path, after, tag } => {
+                DiskResult::Inventory(freeing::inventory(&open_root(&site)?, path, after, *tag)?)
             }
             DiskTask::Untag(paths, tag) => {
                 freeing::untag(&open_root(&site)?, paths, *tag)?;
@@ -96,10 +96,10 @@ fn published(site: &Site, query: &ListQuery) -> io::Result<Page> {
     let conditions = locked(&site.guard).conditions();
     let source = Source { folder: site.id, epoch: conditions.epoch, is_published: true };
     site.shared.listers.page(source, query, |lister| {
-        visit(site, &query.path, |path, Row { entry, stray, .. }| {
+        visit(site, &query.path, |path, Row { entry, local_change, .. }| {
             let shape = Shape::from(&entry.kind);
             if entry.kind.is_live()
-                && stray.is_none()
+                && local_change.is_none()
                 && !conditions.filter.ignores(path, shape == Shape::Directory)
             {
                 lister.add(path, shape, entry.kind.bytes(), entry.modified_ns);
@@ -133,7 +133,8 @@ fn add_local(root: &Root, query: &ListQuery, lister: &mut Lister) -> io::Result<
     let is_near = |path: &str| query.search.is_empty() && (path == top || split(path).0 == top);
     visit(site, top, |path, row| {
         if row.kind().is_live() && !is_near(path) && !filter.selection.excludes(path) {
-            let modified_ns = row.stray.as_ref().map_or(row.entry.modified_ns, |s| s.modified_ns);
+            let modified_ns =
+                row.local_change.as_ref().map_or(row.entry.modified_ns, |s| s.modified_ns);
             lister.add(path, row.kind().into(), row.kind().bytes(), modified_ns);
         }
     })?;

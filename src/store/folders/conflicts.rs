@@ -115,7 +115,7 @@ impl Side {
     }
 
     fn published(&self) -> Option<&Row> {
-        self.row.as_ref().filter(|row| row.stray.is_none())
+        self.row.as_ref().filter(|row| row.local_change.is_none())
     }
 }
 

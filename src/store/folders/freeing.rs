@@ -13,7 +13,9 @@ use super::root::{Place, Root};
 use super::site::{Site, locked};
 use super::stamp::{is_as_it_was, stamp};
 use super::walk::Walk;
-use crate::folders::browsing::{COPIES_MAX, Candidate, Held, Kept, NamedKind, Stock, Tag, WhyKept};
+use crate::folders::browsing::{
+    COPIES_MAX, Candidate, Held, Inventory, Kept, NamedKind, Tag, WhyKept,
+};
 use crate::folders::entry::Kind;
 use crate::folders::filter::{TEMPORARY_PREFIX, is_rules_file};
 use crate::folders::index::{FolderPath, Stamp, fnv1a};
@@ -99,9 +101,9 @@ pub(super) fn check(root: &Root, files: &[NamedKind], tag: Tag) -> io::Result<Ve
 
 /// The next files that were synced at and below an excluded path. Rule files stay, because they
 /// keep other files private.
-pub(super) fn stock(root: &Root, top: &str, after: &str, tag: Tag) -> io::Result<Stock> {
+pub(super) fn inventory(root: &Root, top: &str, after: &str, tag: Tag) -> io::Result<Inventory> {
     let site = root.site;
-    let mut stock = Stock::default();
+    let mut inventory = Inventory::default();
     let (mut parked, mut bytes, mut names_bytes) = (Vec::new(), 0, 0);
     let visited = site.tables().visit_parked(&site.id, top, after, |path, entry| {
         if entry.kind.has_content() && !is_rules_file(path) {
@@ -112,7 +114,7 @@ pub(super) fn stock(root: &Root, top: &str, after: &str, tag: Tag) -> io::Result
         }
         let is_full =
             parked.len() >= COPIES_MAX || bytes >= BATCH_BYTES || names_bytes >= NAMES_BYTES;
-        stock.next = is_full.then(|| path.into());
+        inventory.next = is_full.then(|| path.into());
         if is_full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     });
     visited.map_err(io::Error::other)?;
@@ -123,11 +125,13 @@ pub(super) fn stock(root: &Root, top: &str, after: &str, tag: Tag) -> io::Result
         }
         match examine(root, &path, &kind, tag) {
             Ok(None) => {}
-            Ok(Some(stamp)) => stock.candidates.push(Candidate { path: path.into(), kind, stamp }),
-            Err(why) => stock.kept.add(&path, kind.bytes(), why),
+            Ok(Some(stamp)) => {
+                inventory.candidates.push(Candidate { path: path.into(), kind, stamp })
+            }
+            Err(why) => inventory.kept.add(&path, kind.bytes(), why),
         }
     }
-    Ok(stock)
+    Ok(inventory)
 }
 
 /// Tags a file that is as it was last synced, and returns its stamp; none if it is gone.

@@ -66,7 +66,7 @@ impl Leftovers {
 impl FoundFile {
     fn new(site: &Site, path: &str, row: &Row) -> FoundFile {
         let seen = row.seen();
-        let by = if row.stray.is_some() { String::new() } else { row.entry.by.to_string() };
+        let by = if row.local_change.is_some() { String::new() } else { row.entry.by.to_string() };
         let modified_ms = u64::try_from(seen.modified_ns / 1_000_000).unwrap_or(0);
         FoundFile { path: site.path(path), bytes: seen.kind.bytes(), modified_ms, by }
     }

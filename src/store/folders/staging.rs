@@ -191,7 +191,7 @@ impl<'a> Staging<'a> {
             && let Some(OldVersion { file: old, row, content: there, list }) = &*old
         {
             partial.copy_from(&mut pieces, &file, (old, *there), list.as_chunks().0)?;
-            if row.as_ref().is_none_or(|row| row.stray.is_none() && row.stamp.is_some()) {
+            if row.as_ref().is_none_or(|row| row.local_change.is_none() && row.stamp.is_some()) {
                 let basis = (*there, row.as_ref().and_then(|row| row.stamp));
                 pieces.delta = Delta::new(content, &pieces, basis, list.as_chunks().0);
             }

@@ -127,7 +127,7 @@ fn the_state_of_a_folder_keeps_its_bytes() {
 fn a_change_in_the_journal_of_a_folder_keeps_its_bytes() {
     let row = |kind: &str| {
         let entry = json!({ "kind": kind, "modified_ns": 1, "by": "desk", "version": [[3, 4]] });
-        json!({ "entry": entry, "stamp": null, "stray": null })
+        json!({ "entry": entry, "stamp": null, "local_change": null })
     };
     check::<Apply>(
         "f0*16 0178 00 02 046465736b 010304 0000 012a 01 01 0179 01 02 046465736b 010304 0000 03 e807 00",

@@ -97,7 +97,7 @@ impl Kept {
 
 /// The next files of an excluded path.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Stock {
+pub struct Inventory {
     /// Those that may go. They fit into one question.
     pub candidates: Vec<Candidate>,
     /// The others.
@@ -177,7 +177,7 @@ impl Freeing {
 
     /// The members that have not been silent yet.
     fn members(&self, folder: &Folder) -> Vec<NodeId> {
-        let mut members = folder.vouchers();
+        let mut members = folder.view().vouchers();
         members.retain(|id| !self.report.silent.contains_key(id));
         members
     }
@@ -202,7 +202,7 @@ impl Freeing {
     pub fn disk_answered(&mut self, result: Result<DiskResult, String>, around: &Surroundings) {
         self.stage = Stage::Ready;
         match result {
-            Ok(DiskResult::Stock(Stock { candidates, kept, next })) => {
+            Ok(DiskResult::Inventory(Inventory { candidates, kept, next })) => {
                 self.report.kept.extend(kept);
                 self.next = next;
                 let folder = around.folders.get(&self.folder).filter(|_| !candidates.is_empty());
@@ -245,7 +245,7 @@ impl Freeing {
         if !matches!(self.stage, Stage::Disk(_) | Stage::Ended) {
             match step.around.folders.get(&self.folder).filter(|one| one.view().is_active()) {
                 None => self.stop(HALTED),
-                Some(folder) => match folder.excludes(&self.path) {
+                Some(folder) => match folder.view().excludes(&self.path) {
                     None => {}
                     Some(false) => self.stop(INCLUDED),
                     Some(true) => self.go_on(folder, step),
@@ -305,6 +305,6 @@ impl Freeing {
             return self.stop(ALONE);
         }
         self.tag = Tag(step.number());
-        self.ask_disk(DiskTask::Stock { path, after, tag: self.tag }, step);
+        self.ask_disk(DiskTask::Inventory { path, after, tag: self.tag }, step);
     }
 }

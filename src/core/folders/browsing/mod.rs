@@ -22,12 +22,13 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use self::freeing::Freeing;
-pub use self::freeing::{Candidate, FreeReport, Kept, Stock, WhyKept};
+pub use self::freeing::{Candidate, FreeReport, Inventory, Kept, WhyKept};
 use self::listing::{Coverage, ListQuery, Page};
 use self::poll::Poll;
 use self::reading::Reading;
 pub use self::reading::{PartWanted, is_part_of};
 use self::serving::Serving;
+pub use self::{Inventory as Stock, Request as Errand};
 use super::entry::Kind;
 use super::event::Effect;
 use super::index::FolderPath;
@@ -43,9 +44,9 @@ use crate::wire::bounded::{List, Text};
 
 /// Maximum number of files in one question.
 pub const COPIES_MAX: usize = 256;
-/// Maximum number of errands that are under way. Each read has up to 17.
-const ERRANDS_MAX: usize = 1_024;
-/// How often deadlines are checked while an errand is under way.
+/// Maximum number of requests that are under way. Each read has up to 17.
+const REQUESTS_MAX: usize = 1_024;
+/// How often deadlines are checked while a request is under way.
 const TICK: Duration = Duration::from_millis(250);
 /// How long a link is held after its last use, for the next click or the next part.
 const LINK_HELD_FOR: Duration = Duration::from_secs(10);
@@ -122,7 +123,7 @@ pub type Silent = BTreeMap<NodeId, Silence>;
 
 /// A request of the user. [`Effect::Browsed`] follows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Errand {
+pub enum Request {
     /// Get the members' pages, of a folder or an offer. Nobody is asked if this device has all.
     List(ListQuery),
     /// Fetch a part of a file.
@@ -131,7 +132,7 @@ pub enum Errand {
     Free(FolderPath),
 }
 
-/// The result of an [`Errand`].
+/// The result of a [`Request`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// The pages, not checked yet. If one of them is whole, no other device counts as silent.
@@ -151,13 +152,13 @@ pub enum Outcome {
     Freed(FreeReport),
 }
 
-/// Why an [`Errand`] is refused.
+/// Why a [`Request`] is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BrowseError {
     /// The folder does not run.
     #[error("the folder is paused or stopped")]
     NotRunning,
-    /// Too many errands.
+    /// Too many requests.
     #[error("too many files are being listed or read; try again")]
     TooMany,
 }
@@ -172,7 +173,7 @@ pub enum DiskTask {
     /// is the asker's own, and no copy of it.
     Check(Vec<NamedKind>, Tag),
     /// Hash the next files that were synced at or below a path, until it was excluded.
-    Stock {
+    Inventory {
         /// The excluded path.
         path: FolderPath,
         /// The last path of the previous task.
@@ -196,7 +197,7 @@ pub enum DiskResult {
     /// What the disk has of each file.
     Check(Vec<Held>),
     /// The files.
-    Stock(Stock),
+    Inventory(Inventory),
     /// The tag is gone.
     Untag,
     /// For each file, why it stays; none if it is removed.
@@ -205,7 +206,7 @@ pub enum DiskResult {
     Sweep(Kept),
 }
 
-/// What an errand may use while it takes a step.
+/// What a request may use while it takes a step.
 struct Step<'a> {
     around: &'a Surroundings<'a>,
     rng: &'a mut SeededRng,
@@ -225,7 +226,7 @@ impl Step<'_> {
     }
 }
 
-/// The errands of this node, by their numbers, and the questions of others.
+/// The requests of this node, by their numbers, and the questions of others.
 #[derive(Debug, Default)]
 pub(super) struct Browsing {
     lists: BTreeMap<u64, Poll>,
@@ -240,22 +241,22 @@ impl Browsing {
         self.lists.len() + self.reads.len() + self.frees.len()
     }
 
-    /// Begins an errand. `offer`: the offer of the folder, if there is one.
+    /// Begins a request. `offer`: the offer of the folder, if there is one.
     pub fn begin(
         &mut self,
         (id, job): (FolderId, u64),
-        errand: Errand,
+        request: Request,
         offer: Option<OfferRow>,
         around: &Surroundings,
     ) -> Result<(), BrowseError> {
         let now = around.now;
-        match (errand, around.folders.get(&id)) {
-            _ if self.len() >= ERRANDS_MAX => return Err(BrowseError::TooMany),
-            (Errand::List(query), folder) => {
-                let own = folder.map(|folder| folder.coverage(&query.path, now));
+        match (request, around.folders.get(&id)) {
+            _ if self.len() >= REQUESTS_MAX => return Err(BrowseError::TooMany),
+            (Request::List(query), folder) => {
+                let own = folder.map(|folder| folder.status().coverage(&query.path, now));
                 let (key, members) = match (folder, offer) {
                     (Some(folder), _) if own == Some(Coverage::Whole) => (folder.key, Vec::new()),
-                    (Some(folder), _) => (folder.key, folder.vouchers()),
+                    (Some(folder), _) => (folder.key, folder.view().vouchers()),
                     (None, Some(OfferRow { from, offer, .. })) => {
                         (offer.key, offer.writers.iter().copied().chain([from]).collect())
                     }
@@ -269,8 +270,8 @@ impl Browsing {
                 self.lists.insert(job, poll);
             }
             (_, None) => return Err(BrowseError::NotRunning),
-            (Errand::Read(wanted), _) => _ = self.reads.insert(job, Reading::new(id, wanted, now)),
-            (Errand::Free(path), _) => _ = self.frees.insert(job, Freeing::new(id, path)),
+            (Request::Read(wanted), _) => _ = self.reads.insert(job, Reading::new(id, wanted, now)),
+            (Request::Free(path), _) => _ = self.frees.insert(job, Freeing::new(id, path)),
         }
         Ok(())
     }
@@ -310,7 +311,7 @@ impl Browsing {
         reading.map(|reading| reading.ended(result, now)).is_some()
     }
 
-    /// Takes each errand to its next step, and answers those that have ended.
+    /// Takes each request to its next step, and answers those that have ended.
     pub fn settle(
         &mut self,
         around: &Surroundings,
@@ -341,12 +342,12 @@ impl Browsing {
 }
 
 fn advance<T>(
-    errands: &mut BTreeMap<u64, T>,
+    requests: &mut BTreeMap<u64, T>,
     step: &mut Step,
     mut next: impl FnMut(&mut T, &mut Step) -> Option<Result<Outcome, BrowseError>>,
 ) {
-    errands.retain(|job, errand| {
-        let Some(outcome) = next(errand, step) else { return true };
+    requests.retain(|job, request| {
+        let Some(outcome) = next(request, step) else { return true };
         step.out.push(Effect::Browsed { job: *job, outcome });
         false
     });

@@ -47,7 +47,8 @@ pub(super) fn obstacle(id: &NodeId, key: &FolderKey, around: &Surroundings) -> O
     if !around.allows(id, &key.id()) {
         Some(Silence::Unshared)
     } else if !is_reachable(id, around) {
-        let keeps_all = around.folders.get(&key.id()).is_some_and(|folder| folder.is_kept_by(id));
+        let keeps_all =
+            around.folders.get(&key.id()).is_some_and(|folder| folder.view().is_kept_by(id));
         Some(Silence::Offline { keeps_all })
     } else if around.access.is_held(id) {
         Some(Silence::NoAnswer)
@@ -126,7 +127,9 @@ impl Poll {
     fn is_kept_here(&self, around: &Surroundings) -> bool {
         let Question::List(query) = &self.question else { return false };
         let folder = around.folders.get(&self.key.id());
-        folder.is_some_and(|folder| folder.coverage(&query.path, around.now) != Coverage::Partial)
+        folder.is_some_and(|folder| {
+            folder.status().coverage(&query.path, around.now) != Coverage::Partial
+        })
     }
 
     /// Takes a step, and returns the pages once all have come, or one from a member that has all.

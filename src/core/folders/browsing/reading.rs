@@ -108,14 +108,15 @@ impl Reading {
         members.retain(|id| !silent.contains_key(id));
         let (linked, others): (Vec<NodeId>, _) = members.into_iter().partition(is_linked);
         if linked.is_empty() {
-            let is_coming = |id: &&NodeId| is_reachable(id, step.around) && !folder.is_absent(id);
+            let is_coming =
+                |id: &&NodeId| is_reachable(id, step.around) && !folder.view().is_absent(id);
             let coming = Vec::from_iter(others.iter().filter(is_coming).copied());
             if !coming.is_empty() && now < self.idle_since + SILENT_AFTER {
                 coming.into_iter().for_each(|id| step.hold_link(id));
                 return None;
             }
             silent.extend(others.iter().map(|id| match is_reachable(id, step.around) {
-                false => (*id, Silence::Offline { keeps_all: folder.is_kept_by(id) }),
+                false => (*id, Silence::Offline { keeps_all: folder.view().is_kept_by(id) }),
                 true if coming.contains(id) => (*id, Silence::NoAnswer),
                 true => (*id, Silence::Refused),
             }));

@@ -50,7 +50,7 @@ impl Serving {
     ) -> Vec<NamedKind> {
         let folder = around.folders.get(&id).filter(|folder| {
             folder.key.is_proved_by(proof, &peer, &around.me)
-                && folder.talks_to(&peer)
+                && folder.view().talks_to(&peer)
                 && folder.view().is_active()
         });
         // Whoever lacks the key cannot tell from this whether the folder is here.
@@ -69,11 +69,12 @@ impl Serving {
         let mut held = Vec::new();
         let task = match question {
             Question::List(query) => {
-                asked.listed = ((*query.path).into(), folder.coverage(&query.path, around.now));
+                asked.listed =
+                    ((*query.path).into(), folder.status().coverage(&query.path, around.now));
                 DiskTask::List(query)
             }
             Question::Copies(files) => {
-                asked.held.extend(files.iter().map(|file| folder.held(file)));
+                asked.held.extend(files.iter().map(|file| folder.view().held(file)));
                 asked.files.extend(files.into_vec().into_iter().enumerate());
                 asked.files.retain(|(at, _)| asked.held[*at] == Held::Copy);
                 held.extend(asked.files.iter().map(|(_, file)| file.clone()));
@@ -100,16 +101,17 @@ impl Serving {
             self.0.remove(&task)?;
         let mut damaged = Vec::new();
         let folder = around.folders.get(&id);
-        let folder = folder.filter(|folder| folder.talks_to(&peer) && folder.view().is_active());
+        let folder =
+            folder.filter(|folder| folder.view().talks_to(&peer) && folder.view().is_active());
         let answer = match folder.zip(result) {
             Some((folder, DiskResult::List(mut page))) => {
                 // The page was made at some time between the two.
-                page.coverage = coverage.min(folder.coverage(&path, around.now));
+                page.coverage = coverage.min(folder.status().coverage(&path, around.now));
                 Reply::Page(page)
             }
             Some((folder, DiskResult::Check(found))) => {
                 for ((at, file), found) in files.iter().zip(found) {
-                    held[*at] = match folder.held(file) {
+                    held[*at] = match folder.view().held(file) {
                         _ if is_leaving(&id, &file.0) => Held::Nothing,
                         Held::Copy => found,
                         other => other,

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::{is_covered, is_rules_file, paths_below, split};
+use super::{PathState, is_covered, is_rules_file, paths_below, split};
 use crate::folders::conflict::original_of;
 use crate::folders::index::{above, is_within};
 
@@ -72,6 +72,17 @@ impl Selection {
     /// Whether a path is synced only once it is on this disk.
     pub fn defers(&self, path: &str) -> bool {
         self.on_demand && self.rule(path).is_none() && !self.accompanies(path)
+    }
+
+    /// What the rules make of a path.
+    pub fn state(&self, path: &str) -> PathState {
+        if self.excludes(path) {
+            PathState::Excluded
+        } else if self.defers(path) {
+            PathState::OnDemand
+        } else {
+            PathState::Kept
+        }
     }
 
     /// Whether an included path is below a directory.

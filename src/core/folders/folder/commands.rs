@@ -1,5 +1,7 @@
 //! Hands the user's commands to the parts of a folder, and does what restores and alerts need.
 
+use std::collections::BTreeSet;
+
 use super::restoring::{Ended, Surroundings};
 use super::wants::Origin;
 use super::{Folder, Turn, view};
@@ -7,7 +9,7 @@ use crate::folders::Holder;
 use crate::folders::contact::Urgency;
 use crate::folders::event::{Answer, Command, Reader};
 use crate::folders::history::Page;
-use crate::folders::index::FolderPath;
+use crate::folders::index::{FolderPath, Row};
 use crate::folders::restore::{Refusal, RestoreOptions};
 use crate::folders::state::Dismissal;
 use crate::folders::status::MassChange;
@@ -26,7 +28,7 @@ impl Folder {
             Command::Dismiss => {
                 let dismissed = self.dismiss_everywhere(|_| true, turn)
                     + self.damage.dismiss_repairs(turn.unix_ms)
-                    + self.accept_late_changes(turn);
+                    + self.accept_all(&self.view().all_late_changes());
                 // Only if there is no other report can the user mean the orphans.
                 let orphans = if dismissed == 0 { self.copies.dismiss_orphans() } else { 0 };
                 if orphans > 0 {
@@ -36,12 +38,14 @@ impl Folder {
                 turn.answer(job, Ok(Answer::Done(dismissed)));
             }
             _ if !self.view().is_active() => turn.answer(job, Err(Refusal::NotRunning)),
-            Command::Confirm if self.receive_only => turn.answer(job, Err(Refusal::ReceiveOnly)),
+            Command::Confirm if self.rights.is_receive_only() => {
+                turn.answer(job, Err(Refusal::ReceiveOnly))
+            }
             Command::Replica(id, command) => self.replicas.command(job, &id, command, turn),
             Command::TakeOrphans => {
                 let count = self.copies.take_orphans();
                 // The copies answer with what they had before the writer was removed.
-                self.members.keys().for_each(|id| self.compare_removals(*id, false, turn));
+                self.members.keys().for_each(|id| self.removals.compare(self.id, *id, false, turn));
                 self.recheck(turn);
                 turn.answer(job, Ok(Answer::Done(count)));
             }
@@ -76,16 +80,16 @@ impl Folder {
                 replicas: &self.replicas,
                 alerts: &self.alerts,
                 is_behind: self.is_behind()
-                    || self.contacts.values().any(|contact| contact.is_awaited()),
+                    || self.contacts.all.values().any(|contact| contact.is_awaited()),
             };
             let work = self.restores.advance(number, &around, turn);
             self.adopt(work.adopted, turn);
             for (path, entry, holders) in work.wanted {
-                if self.wants.get(&path).is_some() {
+                if self.puller.wants.get(&path).is_some() {
                     self.drop_want(&path, turn);
                     self.recheck(turn);
                 }
-                self.wants.insert(path, entry, holders, Origin::Restore(number));
+                self.puller.wants.insert(path, entry, holders, Origin::Restore(number));
             }
             work.ended.into_iter().for_each(|ended| self.end_job(ended, turn));
         }
@@ -111,7 +115,7 @@ impl Folder {
         replaced: Result<bool, &str>,
         turn: &mut Turn,
     ) {
-        if let Some(ended) = self.restores.end_item(path, replaced, &self.wants) {
+        if let Some(ended) = self.restores.end_item(path, replaced, &self.puller.wants) {
             self.end_job(ended, turn);
         }
     }
@@ -134,7 +138,7 @@ impl Folder {
             burst.is_incomplete = self.schedule.setbacks.may_hide_moves()
                 || !self.schedule.has_read(burst.judged_until());
         }
-        if self.alerts.review(all, self.settling.is_mass(), &view!(self), turn) {
+        if self.alerts.review(all, self.publisher.settling.is_mass(), &view!(self), turn) {
             self.save_state_now(turn);
         }
     }
@@ -181,7 +185,7 @@ impl Folder {
             return;
         }
         self.state_changed(turn.now);
-        self.contact_all(Urgency::Change, turn.now);
+        self.contacts.request_all(Urgency::Change, turn.now);
         self.members.keys().for_each(|peer| self.alerts.tell(self.id, *peer, turn));
     }
 
@@ -190,8 +194,23 @@ impl Folder {
     fn dismiss_incidents(&mut self, count: u64) -> u64 {
         let count = count + self.replicas.removed(&self.view()).len() as u64;
         self.state.replicas.retain(|id, _| {
-            self.access.roster.iter().all(|roster| roster.lost_replica(self.id.0, id).is_none())
+            self.rights
+                .access
+                .roster
+                .iter()
+                .all(|roster| roster.lost_replica(self.id.0, id).is_none())
         });
         self.replicas.dismiss_incidents(count, &view!(self))
+    }
+
+    /// Publishes these paths as they are, which ends their report on all members.
+    pub(super) fn adopt(&mut self, paths: BTreeSet<FolderPath>, turn: &mut Turn) {
+        for path in paths {
+            if let Some(row) =
+                self.index.get(&path).filter(|_| self.puller.wants.get(&path).is_none())
+            {
+                self.put(&path, Row::new(turn.successor(Some(&row), row.seen()), row.stamp), turn);
+            }
+        }
     }
 }

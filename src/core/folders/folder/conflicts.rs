@@ -20,7 +20,7 @@ impl FolderView<'_> {
         turn: &Turn,
     ) -> (Option<(FolderPath, Row)>, Fate) {
         let seen = row.seen();
-        let by = if row.stray.is_some() { turn.label } else { &row.entry.by };
+        let by = if row.local_change.is_some() { turn.label } else { &row.entry.by };
         let beside = match self.path_beside(path, &seen, by) {
             Ok(beside) => beside,
             Err(fate) => return (None, fate),
@@ -28,7 +28,7 @@ impl FolderView<'_> {
         let there = self.index.get(&beside);
         let row = if self.receive_only {
             let entry = there.map_or_else(Entry::unknown, |there| there.entry);
-            Row { entry, stamp: None, stray: Some(Box::new(seen)) }
+            Row { entry, stamp: None, local_change: Some(Box::new(seen)) }
         } else {
             Row::new(Entry { by: by.clone(), ..turn.successor(there.as_ref(), seen) }, None)
         };

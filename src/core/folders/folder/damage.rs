@@ -86,7 +86,7 @@ impl Damages {
         seen: &Seen,
         damage: Option<Damage>,
     ) -> Finding {
-        let finding = if let Some(damage) = damage.filter(|_| row.stray.is_none()) {
+        let finding = if let Some(damage) = damage.filter(|_| row.local_change.is_none()) {
             self.health.damaged.insert(path.to_string(), damage);
             Finding::Damaged
         } else if !self.has(path) {
@@ -128,7 +128,7 @@ impl Damages {
 
     /// Returns the files that an earlier run has found damaged, and that still are.
     pub fn resume(&mut self, index: &Index) -> Vec<FolderPath> {
-        self.health.damaged.retain(|path, _| index.strays().contains(path.as_str()));
+        self.health.damaged.retain(|path, _| index.local_changes().contains(path.as_str()));
         let paths =
             Vec::from_iter(self.health.damaged.keys().map(|path| FolderPath::from(&**path)));
         for path in &paths {

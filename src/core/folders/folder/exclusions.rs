@@ -43,7 +43,7 @@ enum Step {
 
 /// What the folder must do.
 #[derive(Debug, Default)]
-pub(super) struct Errands {
+pub(super) struct Actions {
     /// Have the members send their entries again.
     pub recheck: bool,
     pub exclude: Vec<FolderPath>,
@@ -99,7 +99,7 @@ impl Exclusions {
 
     /// The filter has changed. Returns whether the state must be saved.
     pub fn follow_filter(&mut self, folder: &FolderView) -> bool {
-        self.candidates.retain(|path, _| !folder.is_ignored(path, true));
+        self.candidates.retain(|path, _| folder.keeps(path, true));
         let before = self.once_excluded.len();
         if before > PATHS_MAX {
             self.once_excluded.clear();
@@ -171,7 +171,7 @@ impl Exclusions {
             && !self.holds(to)
             && !self.once_excluded.contains(&fnv1a(to.bytes()))
             && !self.refuted.contains(&(from.into(), to.into()))
-            && !folder.is_ignored(to, true)
+            && folder.keeps(to, true)
             && !has_files(to, folder);
         if is_new {
             self.candidates.insert(
@@ -193,8 +193,8 @@ impl Exclusions {
     }
 
     /// Takes each candidate to its next step, if it is ready for that.
-    pub fn advance(&mut self, folder: &FolderView, now: Time) -> Errands {
-        let mut errands = Errands::default();
+    pub fn advance(&mut self, folder: &FolderView, now: Time) -> Actions {
+        let mut actions = Actions::default();
         let members = || folder.members.values();
         self.candidates.retain(|to, one| {
             let waited = now.since(one.since);
@@ -219,9 +219,9 @@ impl Exclusions {
             one.step = next;
             one.since = now;
             if next == Step::Excluding {
-                errands.exclude.push(to.clone());
+                actions.exclude.push(to.clone());
             } else {
-                errands.recheck = true;
+                actions.recheck = true;
             }
             if next == Step::Refuted {
                 if self.refuted.len() >= PATHS_MAX {
@@ -231,7 +231,7 @@ impl Exclusions {
             }
             next != Step::Refuted
         });
-        errands
+        actions
     }
 
     pub fn next_wake(&self, now: Time) -> Option<Time> {

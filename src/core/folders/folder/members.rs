@@ -1,22 +1,25 @@
 //! The members of a folder, and the exchange of entries with them.
 
-use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
 
+use super::contacts::SOUGHT_MAX;
 use super::copies::statement_for;
 use super::wants::Origin;
 use super::{Folder, Phase, Turn, view};
+use crate::folders::browsing::NamedKind;
 use crate::folders::contact::{Sighting, Urgency};
 use crate::folders::copies::{Intake, Statement};
 use crate::folders::event::Effect;
 use crate::folders::filter::is_rules_file;
 use crate::folders::frame::{Absence, FolderFrame, MEMBERS_MAX, NamedEntry, Progress};
 use crate::folders::holder::Holder;
+use crate::folders::link_budget::Need;
 use crate::folders::member::{Member, Outlook, Stamps};
 use crate::folders::outbox::FRESH_MAX;
 use crate::folders::status::Presence;
-use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
+use crate::mesh::{NodeId, Time};
+use crate::wire::bounded::List;
 
 /// While this many wants are under way, further entries are dropped, and requested again later. Only older versions, or
 /// many members at once, send that many.
@@ -27,47 +30,25 @@ const EDIT_MAX: usize = 16;
 const JOIN_EVERY: Duration = Duration::from_secs(300);
 /// How soon that happens after the link to a member was lost.
 const REJOIN_AFTER: Duration = Duration::from_secs(10);
-/// Number of members to which a folder keeps links.
-const LINKS: usize = 4;
-/// Maximum number of members to which links are requested at once.
-const SOUGHT_MAX: usize = 16;
+/// If there are more wants than this, they are searched for a member at most once in [`SEARCH_EVERY`].
+const SEARCHED_AT_ONCE: usize = 256;
+const SEARCH_EVERY: Duration = Duration::from_millis(500);
 /// How old the saved time of the last contact with a connected member may be, milliseconds.
 const CONTACT_SAVED_MS: u64 = 30 * 60_000;
 
 impl Folder {
     /// Sends a `Join` to peers that are not members yet, and requests links to members. Does nothing before `join_at`.
     pub(super) fn join(&mut self, turn: &mut Turn) {
-        if turn.now < self.join_at {
+        if turn.now < self.contacts.join_at {
             return;
         }
-        self.join_at = turn.now + JOIN_EVERY;
+        self.contacts.join_at = turn.now + JOIN_EVERY;
         for peer in turn.peers.keys() {
             if !self.members.contains_key(peer) {
                 self.linked(*peer, turn);
             }
         }
-        // Each member keeps its direct links to the members whose ids follow its own, and dials those that the mesh
-        // does not reach. If none of them answers, the members after them are tried.
-        let me = *turn.me;
-        let after = self.writers.range((Excluded(me), Unbounded)).chain(self.writers.range(..me));
-        let after: Vec<NodeId> = after.copied().filter(|id| !self.view().is_excluded(id)).collect();
-        if !self.members.is_empty() {
-            self.sought = 0;
-        }
-        let first = self.sought % after.len().max(1);
-        self.sought += SOUGHT_MAX;
-        let mut linked = 0;
-        for peer in after.iter().cycle().skip(first).take(after.len().min(SOUGHT_MAX)) {
-            let direct = turn.direct.contains(peer);
-            if direct || !turn.peers.contains_key(peer) && Sighting::of(turn.graph, peer).is_none()
-            {
-                turn.out.push(Effect::NeedLink { peer: *peer });
-            }
-            linked += usize::from(self.members.contains_key(peer));
-            if linked >= LINKS {
-                return;
-            }
-        }
+        self.contacts.request_links(&view!(self), turn);
     }
 
     /// Requests links to the members that are not connected, because the user may be waiting for them.
@@ -87,8 +68,8 @@ impl Folder {
 
     /// Greets a linked peer. A known member is expected to answer.
     pub fn linked(&mut self, peer: NodeId, turn: &mut Turn) {
-        let greets = self.is_talking() && self.talks_to(&peer);
-        if let Some(contact) = self.contacts.get_mut(&peer).filter(|_| greets) {
+        let greets = self.view().is_talking() && self.view().talks_to(&peer);
+        if let Some(contact) = self.contacts.all.get_mut(&peer).filter(|_| greets) {
             contact.greeted(turn.now);
         }
         self.greet(peer, false, turn);
@@ -98,7 +79,7 @@ impl Folder {
     /// Only a peer that knows the folder's id is sent that id.
     pub fn greet(&self, peer: NodeId, known: bool, turn: &mut Turn) {
         let Some(link) = turn.peers.get(&peer) else { return };
-        if !self.is_talking() || !self.talks_to(&peer) {
+        if !self.view().is_talking() || !self.view().talks_to(&peer) {
             return;
         }
         let proof = self.key.proof(turn.me, &peer);
@@ -123,11 +104,11 @@ impl Folder {
         known: bool,
         turn: &mut Turn,
     ) {
-        if !self.talks_to(&peer) || !self.key.is_proved_by(proof, &peer, turn.me) {
+        if !self.view().talks_to(&peer) || !self.key.is_proved_by(proof, &peer, turn.me) {
             return;
         }
         match self.phase {
-            Phase::Starting if !self.is_talking() => return,
+            Phase::Starting if !self.view().is_talking() => return,
             Phase::Starting | Phase::Running => {}
             Phase::Paused => return self.say_gone(peer, Absence::Paused, turn),
             Phase::Stopped { .. } => return self.say_gone(peer, Absence::Stopped, turn),
@@ -141,17 +122,17 @@ impl Folder {
         }
         // A peer that does not know this node has started afresh, so this side does, too.
         let modern = turn.peers.get(&peer).is_some_and(|peer| peer.history);
-        let mut member = Member::new(modern, self.joining, turn.now);
+        let mut member = Member::new(modern, self.contacts.joining, turn.now);
         member.makes_statements = turn.peers.get(&peer).is_some_and(|peer| peer.copies);
         member.unverified = writer.is_some()
             && !self.view().has_write_key(&peer)
             && self.view().role(&peer) == FolderRole::Write;
         self.members.insert(peer, member);
-        self.contact(peer, turn).met();
+        self.contacts.of(peer, turn).met();
         self.state_changed(turn.now);
-        self.wants.offer_reverts(Holder::Member(peer));
+        self.puller.wants.offer_reverts(Holder::Member(peer));
         self.name_writers(peer, turn);
-        self.compare_removals(peer, false, turn);
+        self.removals.compare(self.id, peer, false, turn);
     }
 
     /// Compares a member's digest with the index.
@@ -167,7 +148,7 @@ impl Folder {
             }
             // The list may have been lost, and a member with a `Read` key ignores writers that nobody has named.
             self.name_writers(*peer, turn);
-            self.compare_removals(*peer, true, turn);
+            self.removals.compare(self.id, *peer, true, turn);
             self.alerts.tell(self.id, *peer, turn);
         } else {
             self.repeat_gone(*peer, turn);
@@ -192,32 +173,32 @@ impl Folder {
         let is_edit = entries.len() <= EDIT_MAX;
         let room = if entries.len() <= FRESH_MAX { 2 * WANTS_MAX } else { WANTS_MAX };
         if !is_edit {
-            self.moves.expect_more(turn.now);
+            self.puller.moves.expect_more(turn.now);
         }
         for (path, entry) in entries {
-            let full =
-                self.wants.under_way() >= if is_rules_file(&path) { 3 * WANTS_MAX } else { room };
-            if full && self.wants.get(&path).is_none() {
-                self.overrun = true;
+            let full = self.puller.wants.under_way()
+                >= if is_rules_file(&path) { 3 * WANTS_MAX } else { room };
+            if full && self.puller.wants.get(&path).is_none() {
+                self.puller.overrun = true;
                 continue;
             }
             self.offered(&Holder::Member(*peer), &path, entry, turn);
             if is_edit {
-                self.expedite(&path);
+                self.puller.expedite(&path, &self.index);
             }
         }
         if self.view().may_write(peer)
             && let Some(member) = self.members.get_mut(peer)
         {
             member.has_spoken();
-            self.joining = false;
+            self.contacts.joining = false;
         }
     }
 
     /// Asks for the entries that were dropped for lack of room, once most wants are done.
     pub(super) fn recover_from_overrun(&mut self, turn: &Turn) {
-        if self.overrun && self.wants.under_way() <= WANTS_MAX / 8 {
-            self.overrun = false;
+        if self.puller.overrun && self.puller.wants.under_way() <= WANTS_MAX / 8 {
+            self.puller.overrun = false;
             self.recheck(turn);
         }
     }
@@ -235,8 +216,8 @@ impl Folder {
             let behind = !progress.compared || progress.wanted > 0;
             if let Some(record) = self.state.members.get_mut(peer).filter(|_| behind) {
                 record.backlog = None;
-                self.news.other = true;
-                self.join_at = self.join_at.min(turn.now + REJOIN_AFTER);
+                self.contacts.news.other = true;
+                self.contacts.join_at = self.contacts.join_at.min(turn.now + REJOIN_AFTER);
             }
             return self.repeat_gone(*peer, turn);
         };
@@ -247,8 +228,8 @@ impl Folder {
             Some(statement) => self.stated(peer, statement, turn),
             None => self.copies.reported(*peer, member, &self.index, turn.unix_ms),
         }
-        self.confirmations += u64::from(was_behind && caught_up);
-        if caught_up && !self.settling.is_pending() {
+        self.contacts.confirmations += u64::from(was_behind && caught_up);
+        if caught_up && !self.publisher.settling.is_pending() {
             self.upkeep.confirmed_by(*peer, turn.now);
         }
         let record = self.state.members.get(peer);
@@ -282,7 +263,7 @@ impl Folder {
     pub(super) fn recheck(&mut self, turn: &Turn) {
         self.copies.interrupt();
         self.members.values_mut().for_each(|member| member.recheck(turn.now));
-        self.contact_all(Urgency::Retry, turn.now);
+        self.contacts.request_all(Urgency::Retry, turn.now);
     }
 
     /// Whether entries are on their way to a member.
@@ -295,24 +276,24 @@ impl Folder {
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         let progress = Progress {
             // Files that have not been read yet may lack what the member has.
-            wanted: count(self.wanted_here().max((self.phase == Phase::Starting).into())),
-            failing: count(self.wants.troubles().len()),
-            differing: count(self.index.strays().len()),
-            partial: self.is_partial(),
+            wanted: count(self.status().wanted_here().max((self.phase == Phase::Starting).into())),
+            failing: count(self.puller.wants.errors().len()),
+            differing: count(self.index.local_changes().len()),
+            partial: self.status().is_partial(),
             ..Progress::default()
         };
         let mut common =
-            self.copies.statement(self.declines, &self.view(), &self.replicas, turn.unix_ms);
-        common.has_rest = self.has_noted_all();
+            self.copies.statement(self.puller.declines, &self.view(), &self.replicas, turn.unix_ms);
+        common.has_rest = self.status().has_noted_all();
         let stamps = Stamps::of(&common, (progress.differing, progress.partial));
-        self.news.set_stamps(stamps);
+        self.contacts.news.set_stamps(stamps);
         let outlook = Outlook {
             folder: self.id,
             index: &self.index,
             progress,
             stamps,
-            statement: &|member| statement_for(&common, member, &self.index, &self.wants),
-            awaits_rules: self.wants.awaits_rules(),
+            statement: &|member| statement_for(&common, member, &self.index, &self.puller.wants),
+            awaits_rules: self.puller.wants.awaits_rules(),
             crowded: turn.sending > usize::from(self.is_sending()),
         };
         let mut stale = false;
@@ -354,17 +335,17 @@ impl Folder {
     /// The link to a peer is down.
     pub fn unlinked(&mut self, peer: &NodeId, turn: &mut Turn) {
         self.disconnect_replica(peer, turn);
-        if let Some(contact) = self.contacts.get_mut(peer) {
+        if let Some(contact) = self.contacts.all.get_mut(peer) {
             contact.unlinked(turn.now);
         }
         if self.members.contains_key(peer) {
             self.record_members(turn);
         }
         if let Some(member) = self.members.remove(peer) {
-            self.plan_contact(peer, &member, turn);
+            self.contacts.link_closed(peer, &member, &view!(self), turn);
             self.end_conversation(&Holder::Member(*peer), turn);
             if turn.direct.contains(peer) {
-                self.join_at = self.join_at.min(turn.now + REJOIN_AFTER);
+                self.contacts.join_at = self.contacts.join_at.min(turn.now + REJOIN_AFTER);
             }
         }
     }
@@ -374,7 +355,7 @@ impl Folder {
         if self.members.contains_key(peer) {
             self.record_members(turn);
         }
-        if let Some(contact) = self.contacts.get_mut(peer) {
+        if let Some(contact) = self.contacts.all.get_mut(peer) {
             contact.declined(turn.now);
         }
         if let Some(record) = self.state.members.get_mut(peer) {
@@ -394,17 +375,18 @@ impl Folder {
         }
         self.end_conversation(&Holder::Member(*peer), turn);
         if why.is_none() {
-            self.join_at = self.join_at.min(turn.now + REJOIN_AFTER);
+            self.contacts.join_at = self.contacts.join_at.min(turn.now + REJOIN_AFTER);
         }
     }
 
     /// Drops the wants that only a former member of `members` could deliver.
     pub(super) fn end_conversation(&mut self, peer: &Holder, turn: &mut Turn) {
-        let is_unfinished = self.wants.depend_on(peer) || self.wants.held_by(peer).next().is_some();
+        let is_unfinished =
+            self.puller.wants.depend_on(peer) || self.puller.wants.held_by(peer).next().is_some();
         self.copies.parted(&peer.device(), is_unfinished, turn.unix_ms);
         self.save_state_now(turn);
         let mut lost = Vec::new();
-        for (path, want) in self.wants.iter_mut() {
+        for (path, want) in self.puller.wants.iter_mut() {
             if want.remove_holder(peer)
                 && want.holders.is_empty()
                 && want.origin == Origin::Remote
@@ -450,5 +432,128 @@ impl Folder {
         let frame =
             if modern { FolderFrame::Gone { folder, why } } else { FolderFrame::Leave { folder } };
         turn.out.push(Effect::Send { peer, frame });
+    }
+
+    /// How much the folder needs the link to a peer; none if it has nothing to do with the peer.
+    pub fn need(&mut self, peer: &NodeId, now: Time) -> Option<Need> {
+        let Some(member) = self.members.get_mut(peer) else {
+            let Some(contact) = self.contacts.all.get(peer) else {
+                return self.replicas.need(peer, !self.restores.is_empty(), &self.view(), now);
+            };
+            let greeted = contact.is_greeted() && self.view().is_talking();
+            return Some(if greeted { Need::Sync } else { Need::Nothing });
+        };
+        if self.restores.are_gathering() {
+            return Some(Need::Job);
+        }
+        let holder = Holder::Member(*peer);
+        if self.puller.wants.len() <= SEARCHED_AT_ONCE || member.searched_at + SEARCH_EVERY <= now {
+            member.searched_at = now;
+            member.supplies = self.puller.wants.depend_on(&holder);
+            member.restores = !self.restores.is_empty()
+                && (self.puller.wants.held_by(&holder))
+                    .any(|(_, want)| matches!(want.origin, Origin::Restore(_)));
+        }
+        Some(if member.restores {
+            Need::Job
+        } else if member.supplies || !member.has_exchanged() {
+            Need::Sync
+        } else {
+            Need::Nothing
+        })
+    }
+
+    /// Tells each linked member that has the whole index which other members have it, too.
+    pub(super) fn pass_on_confirmations(&mut self, turn: &mut Turn) {
+        let stamp = (self.state.changes, self.contacts.confirmations);
+        let is_due =
+            |member: &Member| member.informed != Some(stamp) && member.backlog() == Some(0);
+        let writes = self.key.writes() && self.rights.own_role == FolderRole::Write;
+        if !writes || self.phase != Phase::Running || !self.members.values().any(is_due) {
+            return;
+        }
+        let syncing =
+            |id: &&NodeId| self.members.contains_key(id) || self.contacts.is_idle(id, &self.view());
+        let synced = self.contacts.all.keys().filter(syncing).filter(|id| {
+            self.view().backlog_of(id) == Some(0) && self.copies.confirms_all(id, &self.index)
+        });
+        let synced: Vec<NodeId> = synced.copied().collect();
+        let digest = self.index.digest();
+        for (peer, member) in self.members.iter_mut().filter(|(_, member)| is_due(member)) {
+            member.informed = Some(stamp);
+            let members = List::first_of(synced.iter().copied().filter(|id| id != peer));
+            if !members.is_empty() {
+                let frame = FolderFrame::Synced { folder: self.id, digest, members };
+                turn.out.push(Effect::Send { peer: *peer, frame });
+            }
+        }
+    }
+
+    /// A writer reports that these members have applied an index with this digest.
+    pub fn synced(&mut self, peer: &NodeId, digest: u64, members: &[NodeId], turn: &Turn) {
+        let trusted = self.members.contains_key(peer) && self.view().may_write(peer);
+        if !trusted || digest != self.index.digest() {
+            return;
+        }
+        for id in members {
+            if !self.contacts.is_idle(id, &self.view()) || self.view().backlog_of(id) == Some(0) {
+                continue;
+            }
+            // Only a partial member itself can say which files it has.
+            let Some(record) = self.state.members.get_mut(id).filter(|one| !one.partial) else {
+                continue;
+            };
+            self.copies.has_all(*id);
+            record.backlog = Some(0);
+            record.changes = self.state.changes;
+            self.contacts.confirmations += 1;
+            self.state_changed(turn.now);
+            let has_news = self.contacts.has_news_for(id, &self.copies, turn);
+            let contact = self.contacts.of(*id, turn);
+            contact.progress.failing = 0;
+            if !has_news {
+                contact.confirmed(turn.now);
+            }
+        }
+    }
+
+    /// Follows the graph.
+    pub fn graph_changed(&mut self, turn: &mut Turn) {
+        self.follow_replicas(turn);
+        self.contacts.follow_graph(&view!(self), turn);
+    }
+
+    /// Gets a fresh report from each reachable member, because the user waits for it.
+    pub(super) fn await_members(&mut self, urgency: Urgency, turn: &Turn) {
+        self.replicas.refresh(None);
+        for id in self.view().member_ids() {
+            if !self.members.contains_key(&id) {
+                self.contacts.of(id, turn).await_report(urgency, turn.now);
+            }
+        }
+    }
+
+    /// The members and replicas that must be contacted now.
+    pub fn demands(&self, now: Time) -> Vec<(NodeId, Urgency)> {
+        let folder = self.view();
+        [self.replicas.demands(&folder, now), self.contacts.demands(&folder, now)].concat()
+    }
+
+    /// The members that are reachable through the mesh.
+    pub fn reachable(&self) -> impl Iterator<Item = NodeId> {
+        self.contacts.reachable()
+    }
+
+    /// A member has stopped holding these files, so it no longer counts as their copy.
+    pub fn left_with(&mut self, peer: &NodeId, files: &[NamedKind], turn: &Turn) {
+        if files.is_empty() {
+            return;
+        }
+        if let Some(progress) = self.members.get_mut(peer).and_then(|one| one.progress.as_mut()) {
+            progress.partial = true;
+        }
+        self.state.members.entry(*peer).and_modify(|record| record.partial = true);
+        files.iter().for_each(|(path, _)| self.copies.frees(peer, path, &self.index, turn.unix_ms));
+        self.state_changed(turn.now);
     }
 }

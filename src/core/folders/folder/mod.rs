@@ -1,15 +1,13 @@
 //! One folder: its index, its members, and the work between the two and the disk.
 //!
-//! - `scanning` runs the scans, and `publisher` turns what they find into entries, or holds it.
-//! - `access` applies the member list, `writers` tracks who has which key, and `holding` who has which files.
-//! - `members` exchanges entries with linked members, and `contacts` decides when the others need a link.
-//! - `puller` brings their changes to this disk, with `fetcher` for the content and `conflicts` for what loses.
-//! - `removals` reports what removed nodes have changed, and `upkeep` removes what is not needed
-//!   any more.
+//! A [`Folder`] takes the events, asks its parts, and does what they decide: in `scanning`,
+//! `publishing`, `pulling`, `members`, `access`, `replicating` and `commands`. The parts own their
+//! state, and read the rest through a [`FolderView`]. [`Status`] describes the whole.
 //!
-//! Six parts are types of their own. They read the folder through a [`FolderView`], and say what
-//! it must do; `commands`, `replicating` and `scanning` do that.
-//!
+//! - [`Publisher`] decides about local changes, and [`Puller`] about those of the members.
+//! - [`Contacts`] decides when a member needs a link.
+//! - [`Removals`] reports what removed nodes have changed.
+//! - [`Upkeep`] removes what is not needed any more.
 //! - [`Alerts`] reports mass changes.
 //! - [`Damages`] finds damaged files.
 //! - [`Exclusions`] lets exclusions follow renames.
@@ -27,13 +25,11 @@ mod contacts;
 mod copies;
 mod damage;
 mod exclusions;
-
-mod fetcher;
-mod holding;
 mod members;
-mod moves;
 mod publisher;
+mod publishing;
 mod puller;
+mod pulling;
 mod removals;
 mod replicas;
 mod replicating;
@@ -41,40 +37,41 @@ mod repositories;
 mod restoring;
 mod scanning;
 mod status;
-mod suspects;
+
 #[cfg(test)]
 mod tests;
 mod twins;
 mod upkeep;
 mod view;
 mod wants;
-mod writers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::access::Rights;
 pub(super) use self::access::{own_role, restriction};
 use self::alerts::Alerts;
-use self::contacts::News;
+use self::contacts::Contacts;
 use self::copies::{Copies, Saving};
 use self::damage::Damages;
 use self::exclusions::Exclusions;
-pub(super) use self::fetcher::Miss;
-use self::moves::Moves;
-use self::publisher::Settling;
+use self::publisher::Publisher;
+pub(super) use self::puller::Miss;
+use self::puller::Puller;
 use self::removals::Removals;
 use self::replicas::Replicas;
 use self::restoring::Restores;
 use self::scanning::AfterScan;
+use self::status::Status;
 use self::upkeep::Upkeep;
 use self::view::{FolderView, view};
-use self::wants::Wants;
 pub use self::{
     conflicts::CONFLICT_COPIES_MAX, members::WANTS_MAX, upkeep::TOMBSTONES_MAX, wants::SMALL_BYTES,
 };
 use super::LocalNode;
-use super::contact::Contact;
+use super::cause::Cause;
+use super::copies::Unpublished;
 use super::entry::{Entry, Kind};
 use super::event::{Answer, Effect, OpenFolder, RowUpdate};
 use super::farewells::Farewells;
@@ -179,20 +176,10 @@ pub(super) struct Folder {
     id: FolderId,
     pub key: FolderKey,
     pub name: String,
-    me: NodeId,
-    /// The name of this node when the folder was opened.
-    label: Text<LABEL_BYTES_MAX>,
-    access: Arc<Access>,
-    /// The most that the member list lets this node do.
-    pub own_role: FolderRole,
-    /// Whether the user's choice or the key keeps this node from publishing.
-    never_publishes: bool,
-    /// Whether that or `own_role` does.
-    receive_only: bool,
-    pub confirm_deletes: bool,
+    pub rights: Rights,
     pub index: Index,
     phase: Phase,
-    /// The saved state, without what `alerts`, `damage` and `copies` keep.
+    /// The saved state, without what the parts keep.
     state: FolderState,
     /// When `state` is saved; none if it is unchanged.
     save_at: Option<Time>,
@@ -201,42 +188,13 @@ pub(super) struct Folder {
     conditions: Option<Arc<Conditions>>,
     schedule: Schedule,
     after_scan: Vec<AfterScan>,
-    /// Directories that have just come into doubt. Changed files in them may be older copies. None once they are
-    /// scanned; the time is the earliest end.
-    suspect_until: Option<Time>,
-    /// The doubts stay until these paths are read.
-    suspects: suspects::Suspects,
-    /// Whether the doubts were asked to be dropped under the current conditions.
-    trusting: bool,
-    settling: Settling,
-    departures: Departures,
-    /// Whether a member has a file that the present rules ignore.
-    declines: bool,
-    moves: Moves,
+    publisher: Publisher,
+    pub puller: Puller,
     /// Whether paths were left out because the index is full.
     limit_reached: bool,
-    /// Whether entries were dropped because there were too many wants.
-    overrun: bool,
     pub members: BTreeMap<NodeId, Member>,
-    /// All other nodes that have the `Write` key, linked or not. [`FolderView::may_write`] also
-    /// checks their role.
-    writers: BTreeSet<NodeId>,
-    /// Nodes whose last greeting showed that they have only the `Read` key.
-    readers: BTreeSet<NodeId>,
-    /// When each known member is contacted while it is not in `members`.
-    contacts: BTreeMap<NodeId, Contact>,
-    news: News,
-    /// Number of times that a member's backlog has become zero.
-    confirmations: u64,
-    /// Whether this node has just joined and has not heard from a member that may change the folder.
-    joining: bool,
-    /// The next request for links skips this many of `writers`. The number grows while no member is linked, so that
-    /// other members are tried.
-    sought: usize,
-    /// When peers that are not members are greeted again.
-    join_at: Time,
-    wants: Wants,
-    upkeep: Upkeep,
+    contacts: Contacts,
+    pub upkeep: Upkeep,
     removals: Removals,
     alerts: Alerts,
     damage: Damages,
@@ -278,17 +236,20 @@ impl Folder {
             id: key.id(),
             key,
             name,
-            me: home.me,
-            label: home.label.clone(),
-            access,
-            own_role,
-            never_publishes,
-            receive_only: never_publishes || own_role < FolderRole::Write,
-            confirm_deletes,
+            rights: Rights {
+                me: home.me,
+                label: home.label.clone(),
+                access,
+                own_role,
+                never_publishes,
+                writers: members.into_iter().take(MEMBERS_MAX).collect(),
+                readers: readers.into_iter().take(MEMBERS_MAX).collect(),
+            },
             copies,
             index,
             phase: if paused { Phase::Paused } else { Phase::Starting },
-            joining: state.members.is_empty(),
+            contacts: Contacts::new(state.members.is_empty()),
+            removals: Removals::take_from(&mut state),
             alerts: Alerts::take_from(&mut state),
             damage: Damages::take_from(&mut state),
             exclusions: Exclusions::take_from(&mut state),
@@ -298,31 +259,16 @@ impl Folder {
             conditions: None,
             schedule: Schedule::new(now),
             after_scan: Vec::new(),
-            suspect_until: None,
-            suspects: suspects::Suspects::default(),
-            trusting: false,
-            settling: Settling::default(),
-            departures: Departures::default(),
-            declines: false,
-
-            moves: Moves::default(),
+            publisher: Publisher { confirm_deletes, ..Publisher::default() },
+            puller: Puller::default(),
             limit_reached: false,
-            overrun: false,
             members: BTreeMap::new(),
-            writers: members.into_iter().take(MEMBERS_MAX).collect(),
-            readers: readers.into_iter().take(MEMBERS_MAX).collect(),
-            contacts: BTreeMap::new(),
-            news: News::default(),
-            confirmations: 0,
-            sought: 0,
-            join_at: Time(0),
-            wants: Wants::default(),
             restores: Restores::default(),
             upkeep: Upkeep::new(now),
-            removals: Removals::default(),
+
             replicas: Replicas::default(),
         };
-        folder.follow_removals(now);
+        folder.removals.follow(&folder.rights, &folder.index, now);
         folder
     }
 
@@ -330,10 +276,24 @@ impl Folder {
         view!(self)
     }
 
-    /// Whether entries are exchanged. A new folder sends its files while they are being read, which may take hours.
-    fn is_talking(&self) -> bool {
-        let is_read = self.phase == Phase::Starting && self.state.adopting;
-        self.phase == Phase::Running || is_read && self.conditions.is_some()
+    pub fn status(&self) -> Status<'_> {
+        Status { folder: self, view: self.view() }
+    }
+
+    pub fn set_confirm_deletes(&mut self, on: bool) {
+        self.publisher.confirm_deletes = on;
+    }
+
+    fn log(&self, path: &FolderPath, cause: Cause, turn: &mut Turn) {
+        if cause != Cause::Unchanged {
+            turn.out.push(Effect::Decided { folder: self.id, path: path.clone(), cause });
+        }
+    }
+
+    fn report_full_index(&mut self, turn: &mut Turn) {
+        if !std::mem::replace(&mut self.limit_reached, true) {
+            self.view().warn(FolderProblem::LimitReached, turn);
+        }
     }
 
     /// Gives up everything that is under way. The folder stays halted until it is opened again.
@@ -350,11 +310,11 @@ impl Folder {
             turn.answer(job, Err(Refusal::NotRunning));
         }
         // Changes that the disk is making already must still come into the index.
-        for path in self.wants.not_applying() {
+        for path in self.puller.wants.not_applying() {
             self.drop_want(&path, turn);
         }
         self.schedule.restart(turn.now);
-        self.departures = Departures::default();
+        self.publisher.departures = Departures::default();
         self.damage.abandon_step();
         if why != Absence::Left {
             self.save_state_now(turn);
@@ -376,17 +336,20 @@ impl Folder {
             self.recover_from_overrun(turn);
             self.keep_up(turn);
             self.scrub(turn);
-        } else if self.is_talking() {
+        } else if self.view().is_talking() {
             self.join(turn);
         }
+        self.tend_removals(turn);
         self.review_copies(turn);
-        if self.is_talking() {
+        if self.view().is_talking() {
             self.talk(turn);
             self.pass_on_confirmations(turn);
-            self.keep_in_contact(turn);
+            for id in self.contacts.plan(&self.copies, &view!(self), turn) {
+                self.greet(id, false, turn);
+            }
         }
         self.begin_scans(turn);
-        self.review_removals(turn);
+
         if self.save_at.is_some_and(|at| at <= turn.now) {
             self.save_state_now(turn);
         }
@@ -401,14 +364,15 @@ impl Folder {
             Phase::Running => {
                 // These wait for a scan once their time has come.
                 let waiting = self
+                    .publisher
                     .suspect_until
                     .into_iter()
-                    .chain(self.settling.times())
+                    .chain(self.publisher.settling.times())
                     .filter(|at| *at > now);
                 let others = [
                     self.schedule.next_wake(),
-                    self.wants.next_retry(now),
-                    self.moves.next_wake(now),
+                    self.puller.wants.next_retry(now),
+                    self.puller.moves.next_wake(now),
                     self.exclusions.next_wake(now),
                     self.upkeep.next_wake(),
                     self.alerts.next_review(),
@@ -419,9 +383,11 @@ impl Folder {
                 others.into_iter().flatten().chain(waiting).min()
             }
         };
-        let talk = self.is_talking().then(|| {
+        let talk = self.view().is_talking().then(|| {
             let members = self.members.values().map(Member::next_wake);
-            members.chain(self.next_contact(now)).fold(self.join_at, Time::min)
+            members
+                .chain(self.contacts.next_wake(&self.view(), now))
+                .fold(self.contacts.join_at, Time::min)
         });
         [own, talk, self.save_at, self.removals.review_at].into_iter().flatten().min()
     }
@@ -429,7 +395,7 @@ impl Folder {
     /// Saves a row and puts it into the index.
     fn put(&mut self, path: &FolderPath, row: Row, turn: &mut Turn) {
         // After a crash, no date would show that this entry is new.
-        if row.stray.is_none() && row.entry.version.latest() < turn.unix_ms {
+        if row.local_change.is_none() && row.entry.version.latest() < turn.unix_ms {
             self.save_at = Some(turn.now);
         }
         self.save_row(path, &row, turn);
@@ -462,8 +428,8 @@ impl Folder {
                     member.tell(path.clone(), &row.entry.kind);
                 }
             }
-            for contact in self.contacts.values_mut() {
-                let was_listed = contact.troubles.remove(path).is_some();
+            for contact in self.contacts.all.values_mut() {
+                let was_listed = contact.errors.remove(path).is_some();
                 contact.failing = contact.failing.saturating_sub(usize::from(was_listed));
             }
             // A member of version 0.2.0 does not open links for its changes.
@@ -472,14 +438,14 @@ impl Folder {
                 .filter_map(|id| self.members.get(&id.member()?))
                 .any(|member| member.modern)
             {
-                self.news.other = true;
+                self.contacts.news.other = true;
             } else {
-                self.news.own = true;
+                self.contacts.news.own = true;
             }
             self.state.changes += 1;
             self.state_changed(turn.now);
         }
-        self.note_author(path, &row);
+        self.removals.note_author(path, &row, &self.rights.access, &mut self.alerts);
         self.replicas.touch(path);
         if row.is_blank() {
             self.index.remove(path);
@@ -490,7 +456,7 @@ impl Folder {
             self.copies.changed(path, (&kinds.0, &kinds.1), but, &self.index, turn.unix_ms);
             self.members.values_mut().for_each(|member| member.receipt.remove(path, &self.index));
         }
-        self.wants.unblock_around(path);
+        self.puller.wants.unblock_around(path);
     }
 
     fn state_changed(&mut self, now: Time) {
@@ -499,7 +465,7 @@ impl Folder {
 
     fn save_state_now(&mut self, turn: &mut Turn) {
         self.record_members(turn);
-        self.record_removals();
+
         let memos = self.replicas.memos(&self.view());
         self.state.replicas.extend(memos);
         self.state.digest = self.index.digest();
@@ -508,17 +474,119 @@ impl Folder {
         let mut state = Box::new(self.state.clone());
         self.alerts.save_to(&mut state);
         self.damage.save_to(&mut state);
+        self.removals.save_to(&mut state);
         self.exclusions.save_to(&mut state);
         self.copies.save_to(&mut state, &view!(self), turn.unix_ms);
         turn.out.push(Effect::SaveState { folder: self.id, state });
     }
 
-    /// Whether the index has room for another path. If not, the status says so.
-    fn has_room(&mut self, turn: &mut Turn) -> bool {
-        let full = self.index.len() + self.wants.len() >= PATHS_MAX;
-        if full && !std::mem::replace(&mut self.limit_reached, true) {
-            self.view().warn(FolderProblem::LimitReached, turn);
+    pub fn is_pacing(&self) -> bool {
+        self.schedule.pacing.is_active() || self.schedule.is_moving() || self.replicas.are_pacing()
+    }
+
+    /// Ends the waits of paced files, and of the state.
+    pub fn flush(&mut self, turn: &mut Turn) {
+        self.schedule.pacing.release_all(turn.now);
+        self.replicas.hurry();
+        self.save_at = self.save_at.and(Some(turn.now));
+    }
+
+    /// Brings the evidence about copies up to date.
+    fn review_copies(&mut self, turn: &mut Turn) {
+        let is_unread = self.phase == Phase::Starting || self.state.adopting;
+        let is_settling = self.publisher.settling.is_pending()
+            && !self.rights.is_receive_only()
+            && self.index.edited_files() > 0;
+        let since = self.schedule.unread_since(turn.now);
+        let since = since.or((is_unread || is_settling).then_some(turn.now));
+        let is_flushed = !is_unread && !is_settling && self.schedule.has_caught_up(turn.now);
+        let setbacks = &self.schedule.setbacks;
+        let unpublished = Unpublished {
+            since_ms: self.copies.date_unread(
+                since,
+                is_flushed && self.phase == Phase::Running,
+                turn,
+            ),
+            is_unreadable: self.limit_reached || setbacks.leave_files_unread(),
+        };
+        self.copies.set_unpublished(unpublished, &self.index);
+
+        let is_idle = self.status().has_noted_all() && self.puller.wants.len() == 0;
+        self.confirm_equal_members(turn);
+        self.copies.review(is_idle, &view!(self), &self.replicas, turn);
+        for (id, member) in &mut self.members {
+            member.ask_to_flush(self.copies.flush_for(id), turn.now);
+            if is_flushed {
+                member.flushes.done = member.flushes.theirs;
+            }
         }
-        !full
+        self.save_copies(turn);
+    }
+
+    /// A member that was last heard to have this very index lacks nothing, whoever has delivered
+    /// it.
+    fn confirm_equal_members(&mut self, turn: &Turn) {
+        for id in self.copies.equal_members(&self.index) {
+            if !self.members.contains_key(&id)
+                && self.view().backlog_of(&id) > Some(0)
+                && let Some(record) = self.state.members.get_mut(&id)
+            {
+                record.backlog = Some(0);
+                record.changes = self.state.changes;
+                self.copies.has_all(id);
+                self.state_changed(turn.now);
+            }
+        }
+    }
+
+    fn save_copies(&mut self, turn: &mut Turn) {
+        match self.copies.take_saving() {
+            Saving::Needless => {}
+            Saving::Soon => self.state_changed(turn.now),
+            Saving::Now => self.save_state_now(turn),
+        }
+    }
+
+    /// Removes what is not needed any more, and makes use of the room.
+    fn keep_up(&mut self, turn: &mut Turn) {
+        self.upkeep.advance(&self.alerts, &self.contacts, &view!(self), turn);
+        self.upkeep.unscanned.drain(..).for_each(|path| self.schedule.look(path, turn.now));
+        let is_crowded = self.index.tombstones() >= TOMBSTONES_MAX;
+        if is_crowded && !self.removals.are_reported() && self.is_confirmed_by_all() {
+            self.collect_tombstones(turn);
+        }
+        if self.limit_reached
+            && self.index.len() + self.puller.wants.len() < PATHS_MAX - PATHS_MAX / 64
+        {
+            self.limit_reached = false;
+            self.replicas.touch_all();
+            self.schedule.rescan(turn.now);
+            self.recheck(turn);
+        }
+    }
+
+    /// Forgets the oldest deletions. All members have applied them, so none has the files.
+    fn collect_tombstones(&mut self, turn: &mut Turn) {
+        let tombstones = self.index.tombstone_rows();
+        let mut tombstones: Vec<(i64, FolderPath)> =
+            tombstones.map(|(path, row)| (row.entry.modified_ns, path)).collect();
+        tombstones.sort_unstable();
+        tombstones.truncate(tombstones.len() - TOMBSTONES_MAX / 2);
+        self.state.horizon_ns =
+            self.state.horizon_ns.max(tombstones.last().map(|(deleted_ns, _)| *deleted_ns));
+        self.state_changed(turn.now);
+        for (_, path) in &tombstones {
+            self.save(path, RowUpdate::Remove, turn);
+            self.index.remove(path);
+        }
+    }
+
+    /// Whether every known member has confirmed every change.
+    fn is_confirmed_by_all(&self) -> bool {
+        // An excluded node sees no members, and they have confirmed nothing.
+        self.rights.own_role != FolderRole::Excluded
+            && self.puller.wants.len() == 0
+            && self.replicas.have_everything(&self.view())
+            && self.view().member_ids().iter().all(|id| self.view().backlog_of(id) == Some(0))
     }
 }

@@ -4,16 +4,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{Folder, FolderView, Turn};
-use crate::folders::Version;
+use super::{Alerts, FolderView, Rights, Turn};
 use crate::folders::event::Effect;
 use crate::folders::frame::FolderFrame;
-use crate::folders::index::{FolderPath, Row, is_within};
+use crate::folders::index::{FolderPath, Index, Row, is_within};
 use crate::folders::removal::{Accepted, RemovalRecord, Removed};
 use crate::folders::restore::catalog::Catalog;
 use crate::folders::restore::undo::{LateChange, is_edit_of_late_change};
+use crate::folders::state::FolderState;
 use crate::folders::status::{Action, AfterRemoval, MassChange, PATHS_SHOWN};
-use crate::mesh::access::FolderRole;
+use crate::folders::{FolderId, Version};
+use crate::mesh::access::{Access, FolderRole};
 use crate::mesh::{NodeId, Time};
 
 /// Wait before the index is read again after a failure.
@@ -30,6 +31,9 @@ pub(super) type Acceptances = BTreeMap<(NodeId, u64), Accepted>;
 #[derive(Debug, Default)]
 pub(super) struct Removals {
     nodes: Vec<Removed>,
+    records: BTreeMap<NodeId, RemovalRecord>,
+    /// The nodes whose records have changed since the members were told.
+    changed: BTreeSet<NodeId>,
     /// For each node that has any, its paths, and whether each exists.
     paths: BTreeMap<NodeId, BTreeMap<FolderPath, bool>>,
     /// When the disk is asked what it had before the removals that are not reviewed yet.
@@ -37,6 +41,182 @@ pub(super) struct Removals {
 }
 
 impl Removals {
+    /// Takes its share of a saved state.
+    pub fn take_from(state: &mut FolderState) -> Removals {
+        Removals { records: std::mem::take(&mut state.removals), ..Removals::default() }
+    }
+
+    fn record_of(&self, removed: &Removed) -> Option<&RemovalRecord> {
+        self.records.get(&removed.node).filter(|known| known.at_ms == removed.removal.at_ms)
+    }
+
+    fn late_author(&self, row: &Row, access: &Access) -> Option<NodeId> {
+        let author = self.nodes.iter().find(|removed| {
+            self.record_of(removed)
+                .is_some_and(|known| removed.has_made(&row.entry, &known.accepted, access))
+        });
+        author.filter(|_| row.local_change.is_none()).map(|removed| removed.node)
+    }
+
+    /// Takes the removals from the member list.
+    pub fn follow(&mut self, rights: &Rights, index: &Index, now: Time) {
+        let nodes = Removed::latest(&rights.access, &rights.me);
+        if nodes != self.nodes {
+            self.nodes = nodes;
+            self.review_at = Some(now);
+            self.find_late_changes(&rights.access, index);
+        }
+    }
+
+    /// The removals that the disk must review now. A node that joined the folder after one has
+    /// nothing to review, and reports nothing until a member has told it what was there before.
+    pub fn take_due(&mut self, joined_ms: u64, now: Time) -> Vec<Removed> {
+        if self.review_at.take_if(|at| *at <= now).is_none() {
+            return Vec::new();
+        }
+        let open = self
+            .nodes
+            .iter()
+            .filter(|one| !self.record_of(one).is_some_and(|record| record.reviewed));
+        open.filter(|one| joined_ms <= one.removal.at_ms).cloned().collect()
+    }
+
+    /// The disk reports what it had before a removal; none if it cannot be read.
+    pub fn reviewed(
+        &mut self,
+        removed: &Removed,
+        accepted: Option<Accepted>,
+        (access, index): (&Access, &Index),
+        now: Time,
+    ) {
+        let Some(accepted) = accepted else {
+            return self.review_at = Some(now + REVIEW_AGAIN_AFTER);
+        };
+        let at_ms = removed.removal.at_ms;
+        if self.removed(&removed.node, at_ms).is_some() {
+            self.accept((removed.node, at_ms), &accepted, access, index);
+            self.records.entry(removed.node).and_modify(|record| record.reviewed = true);
+        }
+    }
+
+    /// Adds to the accepted changes of a removal. Returns whether more than these were accepted.
+    pub fn accept(
+        &mut self,
+        (node, at_ms): (NodeId, u64),
+        more: &Accepted,
+        access: &Access,
+        index: &Index,
+    ) -> bool {
+        let Some(removed) = self.removed(&node, at_ms) else { return false };
+        let is_new = self.record_of(removed).is_none();
+        if is_new {
+            self.records
+                .retain(|id, _| *id != node && self.nodes.iter().any(|one| one.node == *id));
+        }
+        let record =
+            self.records.entry(node).or_insert(RemovalRecord { at_ms, ..RemovalRecord::default() });
+        if !record.accepted.join(more) && !is_new {
+            return record.accepted != *more;
+        }
+        self.find_late_changes(access, index);
+        self.changed.insert(node);
+        false
+    }
+
+    pub fn take_changed(&mut self) -> BTreeSet<NodeId> {
+        std::mem::take(&mut self.changed)
+    }
+
+    /// Tells a member what is accepted. While changes are reported, this is repeated, because the
+    /// member answers if it knows more, and a frame may have been lost.
+    pub fn compare(&self, folder: FolderId, peer: NodeId, is_repeat: bool, turn: &mut Turn) {
+        for Removed { node, .. } in &self.nodes {
+            if !is_repeat || self.paths.contains_key(node) {
+                self.tell(folder, peer, *node, turn);
+            }
+        }
+    }
+
+    /// The same for one removed node.
+    pub fn tell(&self, folder: FolderId, peer: NodeId, node: NodeId, turn: &mut Turn) {
+        if turn.peers.get(&peer).is_some_and(|peer| peer.removals)
+            && let Some(RemovalRecord { at_ms, accepted, .. }) = self.records.get(&node).cloned()
+            && self.removed(&node, at_ms).is_some()
+        {
+            turn.out.push(Effect::Send {
+                peer,
+                frame: FolderFrame::Accepted { folder, node, at_ms, accepted },
+            });
+        }
+    }
+
+    fn find_late_changes(&mut self, access: &Access, index: &Index) {
+        self.paths.clear();
+        if self.nodes.iter().any(|removed| self.record_of(removed).is_some()) {
+            index.iter().for_each(|(path, row)| self.add_if_late(&path, &row, access));
+        }
+    }
+
+    fn add_if_late(&mut self, path: &FolderPath, row: &Row, access: &Access) {
+        if let Some(node) = self.late_author(row, access) {
+            self.paths.entry(node).or_default().insert(path.clone(), row.kind().is_live());
+        }
+    }
+
+    /// A row is about to come into the index. If it replaces a node's last late change, that node's
+    /// alerts end. So does its open burst, whose next review would raise an alert again.
+    pub fn note_author(
+        &mut self,
+        path: &FolderPath,
+        row: &Row,
+        access: &Access,
+        alerts: &mut Alerts,
+    ) {
+        let mut ended = BTreeSet::from_iter(self.paths.keys().copied());
+        self.forget(path);
+        self.add_if_late(path, row, access);
+        ended.retain(|node| !self.paths.contains_key(node));
+        for removed in self.nodes.iter().filter(|removed| ended.contains(&removed.node)) {
+            alerts.discard(|change: &MassChange| {
+                removed.is_named(&change.by)
+                    && access.member_named(&change.by).is_none()
+                    && change.before_ms >= removed.removal.at_ms
+            });
+        }
+    }
+
+    fn removed(&self, node: &NodeId, at_ms: u64) -> Option<&Removed> {
+        let mut nodes = self.nodes.iter();
+        nodes.find(|removed| removed.node == *node && removed.removal.at_ms == at_ms)
+    }
+
+    /// The reports, latest removal first.
+    pub fn reports(&self) -> Vec<AfterRemoval> {
+        let report = |removed: &Removed| {
+            let paths = self.paths.get(&removed.node)?;
+            let written = paths.values().filter(|exists| **exists).count();
+            let shown = paths.iter().take(PATHS_SHOWN).map(|(path, exists)| {
+                (path.to_string(), if *exists { Action::Modified } else { Action::Deleted })
+            });
+            Some(AfterRemoval {
+                node: removed.node,
+                name: removed.removal.names.first()?.clone(),
+                removed_ms: removed.removal.at_ms,
+                deleted: (paths.len() - written) as u64,
+                written: written as u64,
+                paths: shown.collect(),
+            })
+        };
+        self.nodes.iter().filter_map(report).collect()
+    }
+
+    pub fn save_to(&self, state: &mut FolderState) {
+        state.removals = self.records.clone();
+        for (node, record) in &mut state.removals {
+            record.reported = self.paths.contains_key(node);
+        }
+    }
+
     pub fn are_reported(&self) -> bool {
         !self.paths.is_empty()
     }
@@ -51,10 +231,6 @@ impl Removals {
 }
 
 impl<'a> FolderView<'a> {
-    fn record_of(self, removed: &Removed) -> Option<&'a RemovalRecord> {
-        self.state.removals.get(&removed.node).filter(|known| known.at_ms == removed.removal.at_ms)
-    }
-
     /// Whether what a removed writer has put on a replica at a time counts. A device that has
     /// joined later with files of its own may have recovered an earlier state on purpose, so it
     /// asks.
@@ -78,12 +254,17 @@ impl<'a> FolderView<'a> {
 
     /// The removed node that has left a row as it is, after its removal.
     pub(super) fn late_author(&self, row: &Row) -> Option<NodeId> {
-        let is_author = |removed: &&Removed| {
-            let record = self.record_of(removed);
-            record.is_some_and(|known| removed.has_made(&row.entry, &known.accepted, self.access))
-        };
-        let author = self.removals.nodes.iter().find(is_author);
-        author.filter(|_| row.stray.is_none()).map(|removed| removed.node)
+        self.removals.late_author(row, self.access)
+    }
+
+    /// What must be accepted to end all reports.
+    pub(super) fn all_late_changes(self) -> Acceptances {
+        let mut all = Acceptances::new();
+        for LateChange { row, removed, .. } in self.late_changes("") {
+            let accepted = all.entry((removed.node, removed.removal.at_ms)).or_default();
+            accepted.extend(row.entry.version.counters_of(&removed.node));
+        }
+        all
     }
 
     /// The changes at and below a path that an undo concerns.
@@ -92,7 +273,8 @@ impl<'a> FolderView<'a> {
             let paths = self.removals.paths.get(&removed.node).into_iter().flat_map(BTreeMap::keys);
             paths.filter(move |path| is_within(path, scope)).filter_map(move |path| {
                 let row = self.index.get(path)?;
-                let late = removed.unaccepted(&row.entry, &self.record_of(removed)?.accepted);
+                let late =
+                    removed.unaccepted(&row.entry, &self.removals.record_of(removed)?.accepted);
                 let has_past = row.entry.version.authors() > late;
                 Some(LateChange { path, row, removed, has_past })
             })
@@ -102,7 +284,7 @@ impl<'a> FolderView<'a> {
     /// The removed nodes with late changes that a row descends from, or is.
     fn late_ancestors(&self, row: &Row) -> impl Iterator<Item = &Removed> {
         self.removals.nodes.iter().filter(move |removed| {
-            let record = self.record_of(removed);
+            let record = self.removals.record_of(removed);
             record.is_some_and(|known| removed.unaccepted(&row.entry, &known.accepted) > 0)
         })
     }
@@ -126,203 +308,5 @@ impl<'a> FolderView<'a> {
                 .any(|removed| is_edit_of_late_change(&current, versions, removed))
                 .then_some(path)
         })
-    }
-}
-
-impl Folder {
-    /// Takes the removals from the member list.
-    pub(super) fn follow_removals(&mut self, now: Time) {
-        let nodes = Removed::latest(&self.access, &self.me);
-        if nodes != self.removals.nodes {
-            self.removals.nodes = nodes;
-            self.removals.review_at = Some(now);
-            self.find_late_changes();
-        }
-    }
-
-    fn removed(&self, node: &NodeId, at_ms: u64) -> Option<&Removed> {
-        let mut nodes = self.removals.nodes.iter();
-        nodes.find(|removed| removed.node == *node && removed.removal.at_ms == at_ms)
-    }
-
-    /// A node that joined the folder after a removal has nothing to review. It reports nothing until a member has told
-    /// it what was there before.
-    pub(super) fn review_removals(&mut self, turn: &mut Turn) {
-        if self.removals.review_at.take_if(|at| *at <= turn.now).is_none() {
-            return;
-        }
-        for removed in &self.removals.nodes {
-            let is_reviewed = self.view().record_of(removed).is_some_and(|record| record.reviewed);
-            if !is_reviewed && self.state.tracked_since_ms <= removed.removal.at_ms {
-                turn.out.push(Effect::Review { folder: self.id, removed: removed.clone() });
-            }
-        }
-    }
-
-    /// The disk reports what it had before a removal; none if it cannot be read.
-    pub fn reviewed(&mut self, removed: &Removed, accepted: Option<Accepted>, turn: &mut Turn) {
-        let Some(accepted) = accepted else {
-            self.removals.review_at = Some(turn.now + REVIEW_AGAIN_AFTER);
-            return;
-        };
-        let at_ms = removed.removal.at_ms;
-        if self.removed(&removed.node, at_ms).is_some() {
-            self.accept(removed.node, at_ms, &accepted, turn);
-            self.state.removals.entry(removed.node).and_modify(|record| record.reviewed = true);
-            self.state_changed(turn.now);
-        }
-    }
-
-    /// Handles a member's [`FolderFrame::Accepted`].
-    pub fn member_accepts(
-        &mut self,
-        peer: NodeId,
-        (node, at_ms): (NodeId, u64),
-        theirs: &Accepted,
-        turn: &mut Turn,
-    ) {
-        let Some(removed) = self.removed(&node, at_ms).cloned() else { return };
-        let is_trusted = self.view().may_write(&peer) || self.copies.takes_orphans_of(&peer);
-        if !self.members.contains_key(&peer) || !is_trusted {
-            return;
-        }
-        let is_news = self.accept(node, at_ms, theirs, turn);
-        if !is_news && self.view().record_of(&removed).is_some_and(|ours| ours.accepted != *theirs)
-        {
-            self.tell_accepted(peer, &removed, turn);
-        }
-    }
-
-    /// Adds to the accepted changes of a node. If that changes anything, tells the members and returns true.
-    fn accept(&mut self, node: NodeId, at_ms: u64, more: &Accepted, turn: &mut Turn) -> bool {
-        let Some(removed) = self.removed(&node, at_ms).cloned() else { return false };
-        let is_new = self.view().record_of(&removed).is_none();
-        if is_new {
-            let nodes = &self.removals.nodes;
-            self.state.removals.retain(|id, _| nodes.iter().any(|removed| removed.node == *id));
-            self.state.removals.insert(node, RemovalRecord { at_ms, ..RemovalRecord::default() });
-        }
-        let record = self.state.removals.get_mut(&node);
-        if !record.is_some_and(|record| record.accepted.join(more)) && !is_new {
-            return false;
-        }
-        self.find_late_changes();
-        self.state_changed(turn.now);
-        for peer in self.members.keys() {
-            self.tell_accepted(*peer, &removed, turn);
-        }
-        true
-    }
-
-    /// Tells a member what is accepted. While changes are reported, this is repeated, because the member answers if it
-    /// knows more, and a frame may have been lost.
-    pub(super) fn compare_removals(&self, peer: NodeId, is_repeat: bool, turn: &mut Turn) {
-        for removed in &self.removals.nodes {
-            if !is_repeat || self.removals.paths.contains_key(&removed.node) {
-                self.tell_accepted(peer, removed, turn);
-            }
-        }
-    }
-
-    fn tell_accepted(&self, peer: NodeId, removed: &Removed, turn: &mut Turn) {
-        let understands = turn.peers.get(&peer).is_some_and(|peer| peer.removals);
-        if let Some(record) = self.view().record_of(removed).filter(|_| understands) {
-            let frame = FolderFrame::Accepted {
-                folder: self.id,
-                node: removed.node,
-                at_ms: record.at_ms,
-                accepted: record.accepted.clone(),
-            };
-            turn.out.push(Effect::Send { peer, frame });
-        }
-    }
-
-    fn find_late_changes(&mut self) {
-        let mut paths: BTreeMap<NodeId, BTreeMap<FolderPath, bool>> = BTreeMap::new();
-        if self.removals.nodes.iter().any(|removed| self.view().record_of(removed).is_some()) {
-            for (path, row) in self.index.iter() {
-                if let Some(node) = self.view().late_author(&row) {
-                    paths.entry(node).or_default().insert(path, row.kind().is_live());
-                }
-            }
-        }
-        self.removals.paths = paths;
-    }
-
-    /// A row is about to come into the index. If it replaces a node's last late change, that node's alerts end.
-    pub(super) fn note_author(&mut self, path: &FolderPath, row: &Row) {
-        let mut ended = BTreeSet::from_iter(self.removals.paths.keys().copied());
-        self.removals.forget(path);
-        if let Some(node) = self.view().late_author(row) {
-            self.removals.paths.entry(node).or_default().insert(path.clone(), row.kind().is_live());
-        }
-        ended.retain(|node| !self.removals.paths.contains_key(node));
-        self.end_alerts_of(&ended);
-    }
-
-    /// Copies into the state which removals are reported.
-    pub(super) fn record_removals(&mut self) {
-        for (node, record) in &mut self.state.removals {
-            record.reported = self.removals.paths.contains_key(node);
-        }
-    }
-
-    /// Publishes these paths as they are, which ends their report on all members.
-    pub(super) fn adopt(&mut self, paths: BTreeSet<FolderPath>, turn: &mut Turn) {
-        for path in paths {
-            if let Some(row) = self.index.get(&path).filter(|_| self.wants.get(&path).is_none()) {
-                self.put(&path, Row::new(turn.successor(Some(&row), row.seen()), row.stamp), turn);
-            }
-        }
-    }
-
-    /// Ends the alerts of the mass changes that these removed nodes have made after their removal. A burst of theirs
-    /// that is still open is dropped, because its next review would raise an alert again.
-    fn end_alerts_of(&mut self, nodes: &BTreeSet<NodeId>) {
-        for removed in self.removals.nodes.iter().filter(|removed| nodes.contains(&removed.node)) {
-            let is_late = |change: &MassChange| {
-                removed.is_named(&change.by)
-                    && self.access.member_named(&change.by).is_none()
-                    && change.before_ms >= removed.removal.at_ms
-            };
-            self.alerts.discard(is_late);
-        }
-    }
-
-    /// Accepts all reported changes. Returns the number of reports.
-    pub(super) fn accept_late_changes(&mut self, turn: &mut Turn) -> u64 {
-        let mut all = Acceptances::new();
-        for LateChange { row, removed, .. } in self.view().late_changes("") {
-            let accepted = all.entry((removed.node, removed.removal.at_ms)).or_default();
-            accepted.extend(row.entry.version.counters_of(&removed.node));
-        }
-        self.accept_all(&all, turn);
-        all.len() as u64
-    }
-
-    pub(super) fn accept_all(&mut self, all: &Acceptances, turn: &mut Turn) {
-        for ((node, at_ms), accepted) in all {
-            self.accept(*node, *at_ms, accepted, turn);
-        }
-    }
-
-    /// The reports, latest removal first.
-    pub(super) fn after_removal(&self) -> Vec<AfterRemoval> {
-        let report = |removed: &Removed| {
-            let paths = self.removals.paths.get(&removed.node)?;
-            let written = paths.values().filter(|exists| **exists).count();
-            let shown = paths.iter().take(PATHS_SHOWN).map(|(path, exists)| {
-                (path.to_string(), if *exists { Action::Modified } else { Action::Deleted })
-            });
-            Some(AfterRemoval {
-                node: removed.node,
-                name: removed.removal.names.first()?.clone(),
-                removed_ms: removed.removal.at_ms,
-                deleted: (paths.len() - written) as u64,
-                written: written as u64,
-                paths: shown.collect(),
-            })
-        };
-        self.removals.nodes.iter().filter_map(report).collect()
     }
 }

@@ -1,6 +1,6 @@
-//! Runs the replicas of a folder, and does their errands.
+//! Runs the replicas of a folder, and does their actions.
 
-use super::replicas::{Change, Delivery, Errand, Replica};
+use super::replicas::{Action, Change, Delivery, Replica};
 use super::{Folder, FolderView, Miss, Turn, view};
 use crate::folders::Holder;
 use crate::folders::frame::NamedPart;
@@ -9,7 +9,7 @@ use crate::folders::replica::protocol::ReplicaError;
 use crate::mesh::NodeId;
 
 impl Folder {
-    /// Runs a function on a replica, and then does its errands.
+    /// Runs a function on a replica, and then does its actions.
     fn on_replica<T>(
         &mut self,
         id: &NodeId,
@@ -18,36 +18,36 @@ impl Folder {
     ) -> Option<T> {
         let replica = self.replicas.get_mut(id)?;
         let result = run(replica, &view!(self), turn);
-        for errand in replica.take_errands() {
-            self.do_errand(Holder::Replica(*id), errand, turn);
+        for action in replica.take_actions() {
+            self.perform(Holder::Replica(*id), action, turn);
         }
         Some(result)
     }
 
-    fn do_errand(&mut self, replica: Holder, errand: Errand, turn: &mut Turn) {
-        match errand {
-            Errand::Save => self.state_changed(turn.now),
-            Errand::Connected => {
+    fn perform(&mut self, replica: Holder, action: Action, turn: &mut Turn) {
+        match action {
+            Action::Save => self.state_changed(turn.now),
+            Action::Connected => {
                 turn.requests.allow_bundles(replica, false);
                 self.state_changed(turn.now);
-                self.wants.offer_reverts(replica);
+                self.puller.wants.offer_reverts(replica);
             }
-            Errand::Disconnected => {
+            Action::Disconnected => {
                 for part in turn.requests.take_folder(replica, self.id, turn.out) {
-                    self.missed(&part, &replica, Miss::Lacks);
+                    self.puller.missed(&part, &replica, Miss::Lacks);
                 }
                 self.end_conversation(&replica, turn);
                 self.restores.restart_gathering(turn.now);
             }
-            Errand::Withdraw(path) => self.withdraw(&path, &replica, turn),
-            Errand::Look(path) => self.demand(&path, turn),
-            Errand::Equal(id) => self.copies.has_all(id),
-            Errand::Read(summary, is_latest) => {
+            Action::Withdraw(path) => self.withdraw(&path, &replica, turn),
+            Action::Look(path) => self.demand(&path, turn),
+            Action::Equal(id) => self.copies.has_all(id),
+            Action::Read(summary, is_latest) => {
                 self.copies.read(replica.device(), summary, is_latest)
             }
-            Errand::Accept(all) => self.accept_all(&all, turn),
-            Errand::Writer(id) => self.writer_named(id, turn),
-            Errand::Heard(id, record) => _ = self.state.members.insert(id, record),
+            Action::Accept(all) => _ = self.accept_all(&all),
+            Action::Writer(id) => self.writer_named(id, turn),
+            Action::Heard(id, record) => _ = self.state.members.insert(id, record),
         }
     }
 
@@ -67,7 +67,7 @@ impl Folder {
         }
     }
 
-    /// Does everything that is due. Each step sees what the errands of the one before have changed.
+    /// Does everything that is due. Each step sees what the actions of the one before have changed.
     pub(super) fn tend_replicas(&mut self, turn: &mut Turn) {
         let touched = self.replicas.take_touched();
         for id in &self.replicas.ids() {
@@ -101,7 +101,11 @@ impl Folder {
             match change {
                 Change::Take(path, entry) => {
                     self.offered(&holder, &path, entry, turn);
-                    if is_edit { self.expedite(&path) } else { self.moves.expect_more(turn.now) }
+                    if is_edit {
+                        self.puller.expedite(&path, &self.index)
+                    } else {
+                        self.puller.moves.expect_more(turn.now)
+                    }
                 }
                 Change::Copy(path, entry) => self.offered(&holder, &path, entry, turn),
                 Change::Absorb(path, row) => self.put(&path, row, turn),

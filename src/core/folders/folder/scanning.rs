@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::damage::Finding;
-use super::suspects::Unread;
+use super::publisher::Unread;
 use super::view::view;
 use super::wants::{Origin, Stage};
 use super::{Folder, Phase, Turn};
@@ -13,12 +12,13 @@ use crate::folders::area::shows_git;
 use crate::folders::contact::Urgency;
 use crate::folders::entry::Kind;
 use crate::folders::event::{Answer, Command, Effect, RowUpdate};
+use crate::folders::filter::PathState;
 use crate::folders::frame::Absence;
 use crate::folders::git::{GitFile, is_index};
-use crate::folders::index::{FolderPath, Row, Seen, Stamp, is_within};
+use crate::folders::index::{FolderPath, Row, Seen, Stamp};
 use crate::folders::problem::FolderProblem;
-use crate::folders::scan::{Conditions, Damage, Found, Notice, ScanReport, Scope};
-use crate::folders::status::{Hold, HoldReason, Stop};
+use crate::folders::scan::{Conditions, Found, Notice, ScanReport, Scope};
+use crate::folders::status::{HoldReason, Stop};
 use crate::mesh::Time;
 use crate::mesh::low_power::PowerMode;
 
@@ -44,8 +44,10 @@ impl Folder {
         }
         for (path, notice) in paths {
             // A change may have waited for the program that has closed the file.
-            if notice.verify && self.wants.get(&path).is_some_and(|want| want.trouble().is_some()) {
-                self.wants.set_stage(&path, Stage::Ready);
+            if notice.verify
+                && self.puller.wants.get(&path).is_some_and(|want| want.error().is_some())
+            {
+                self.puller.wants.set_stage(&path, Stage::Ready);
             }
             self.schedule.noticed(path, notice, turn.now);
         }
@@ -66,8 +68,8 @@ impl Folder {
 
     /// The files that a scan must not read now. A doubt ends only when all files are read.
     fn paced(&self, now: Time) -> BTreeSet<FolderPath> {
-        let held = self.schedule.pacing.held(now).chain(self.moves.pinned.keys());
-        held.filter(|path| !self.is_doubted(path)).cloned().collect()
+        let held = self.schedule.pacing.held(now).chain(self.puller.moves.pinned.keys());
+        held.filter(|path| !self.view().is_unverified(path)).cloned().collect()
     }
 
     pub(super) fn scan_for(&mut self, job: u64, command: Command, turn: &mut Turn) {
@@ -108,11 +110,11 @@ impl Folder {
         // A repository that is new to the index may explain the other findings.
         let signs = found.extract_if(.., |one| one.known.is_none() && shows_git(&one.path));
         for batch in [signs.collect(), found] {
-            self.count_local_changes(&batch, turn);
+            self.publisher.count_local_changes(&batch, &mut self.alerts, &view!(self), turn);
             for found in batch {
                 self.count_version(&found, begun, turn.now);
                 let found = if self.may_publish_in_git(&found) {
-                    self.departures.hold(found)
+                    self.publisher.departures.hold(found)
                 } else {
                     Some(found)
                 };
@@ -126,15 +128,15 @@ impl Folder {
         let is_new = |(seen, _): &(Seen, Stamp)| {
             self.index.get(path).is_none_or(|row| *row.kind() != seen.kind)
         };
-        !self.receive_only
+        !self.rights.is_receive_only()
             && GitFile::of(path).is_some()
-            && !self.wants.is_applying(path)
-            && (self.settling.is_ripe(path) || now.as_ref().is_some_and(is_new))
+            && !self.puller.wants.is_applying(path)
+            && (self.publisher.settling.is_ripe(path) || now.as_ref().is_some_and(is_new))
     }
 
     /// Whether local changes may exist that are not in the index yet.
     pub(super) fn is_behind(&self) -> bool {
-        self.schedule.is_behind() || self.departures.are_pending(&self.schedule)
+        self.schedule.is_behind() || self.publisher.departures.are_pending(&self.schedule)
     }
 
     /// Counts a finding for the pacing, if the index is going to take it as an edit.
@@ -143,7 +145,7 @@ impl Folder {
         let Some((seen, stamp)) = &found.now else { return self.schedule.pacing.end_wait(path) };
         if known.is_none_or(|known| known == *stamp)
             || GitFile::of(path).is_some()
-            || self.wants.is_applying(path)
+            || self.puller.wants.is_applying(path)
         {
             return;
         }
@@ -173,7 +175,7 @@ impl Folder {
             *probe_at = Some(turn.now + PROBE_EVERY * 10);
             return turn.out.push(Effect::Reopen(self.id));
         }
-        report.paced.retain(|target| !self.moves.pinned.contains_key(&target.path));
+        report.paced.retain(|target| !self.puller.moves.pinned.contains_key(&target.path));
         for path in &report.companions {
             self.retire_companion(path, turn);
         }
@@ -182,28 +184,28 @@ impl Folder {
         let unreadable = report.unreadable.iter().cloned().collect();
         let scope = self.schedule.end(scan, report, turn.now);
         let full = matches!(scope, Some(Scope::Full { .. }));
-        for found in self.departures.release(&mut self.schedule, turn.now) {
+        for found in self.publisher.departures.release(&mut self.schedule, turn.now) {
             // The snapshot of the old version is not needed any more.
             if is_index(&found.path) {
                 self.upkeep.tidy_soon(turn.now);
             }
             self.found(found, turn);
         }
-        let all_suspect = self.suspect_until.is_some();
+        let all_suspect = self.publisher.suspect_until.is_some();
         let unread = Unread { put_off, unreadable, full, all_suspect };
-        self.suspects.scanned(unread, |path| self.schedule.is_put_off(path));
+        self.publisher.suspects.scanned(unread, |path| self.schedule.is_put_off(path));
         if full && self.phase == Phase::Starting {
             self.phase = Phase::Running;
             for path in self.damage.resume(&self.index) {
                 self.repair(&path, turn);
             }
-            self.resume_settling(turn);
+            self.publisher.resume_settling(&mut self.alerts, &view!(self), turn);
         }
         if let Some(Scope::Scrub(paths)) = &scope {
             self.damage.end_step(paths, turn.now);
             self.state_changed(turn.now);
         }
-        if self.doubts().any(|doubt| doubt.reason == HoldReason::Unmounted) {
+        if self.view().unverified().any(|hold| hold.reason == HoldReason::Unmounted) {
             self.schedule.poll_within(PROBE_EVERY, turn.now);
         }
     }
@@ -212,10 +214,10 @@ impl Folder {
     /// older versions drop their copies. Any other node must not: the author may still be writing
     /// to it.
     fn retire_companion(&mut self, path: &FolderPath, turn: &mut Turn) {
-        let row = self.index.get(path).filter(|_| !self.wants.is_applying(path));
+        let row = self.index.get(path).filter(|_| !self.puller.wants.is_applying(path));
         let Some(row) = row.filter(|row| !row.is_tombstone()) else { return };
         let is_own = row.entry.version.is_by(turn.me).unwrap_or(row.entry.by == *turn.label);
-        if is_own && !self.receive_only {
+        if is_own && !self.rights.is_receive_only() {
             let entry = turn.successor(Some(&row), Seen::deleted(turn.unix_ms));
             self.put(path, Row::new(entry, None), turn);
         } else {
@@ -236,7 +238,7 @@ impl Folder {
     /// Ends what has waited for the whole folder to be read.
     pub(super) fn end_survey(&mut self, turn: &mut Turn) {
         let surveyed =
-            !self.schedule.is_surveying() && !self.departures.are_pending(&self.schedule);
+            !self.schedule.is_surveying() && !self.publisher.departures.are_pending(&self.schedule);
         let is_due = |after: &mut AfterScan| {
             let scanned = after.scan.is_some_and(|scan| !self.schedule.is_running(scan));
             scanned && (surveyed || matches!(after.command, Command::Rescan { .. }))
@@ -247,7 +249,7 @@ impl Folder {
                 Command::Confirm => self.confirm(turn),
                 Command::Revert => {
                     // The links that were opened for the command may have closed during the scan.
-                    self.contact_all(Urgency::Change, turn.now);
+                    self.contacts.request_all(Urgency::Change, turn.now);
                     self.revert(turn)
                 }
                 _ => 0,
@@ -260,43 +262,7 @@ impl Folder {
         if std::mem::take(&mut self.state.adopting) {
             self.state_changed(turn.now);
         }
-        self.suspect_until.take_if(|until| *until <= turn.now);
-        let droppable = self.doubts().any(|doubt| doubt.reason != HoldReason::Unmounted);
-        if droppable
-            && !self.trusting
-            && self.suspect_until.is_none()
-            && self.suspects.is_empty()
-            && !self.has_doubted_changes()
-            && let Some(conditions) = &self.conditions
-        {
-            self.trusting = true;
-            turn.out.push(Effect::Trust { folder: self.id, epoch: conditions.epoch });
-        }
-    }
-
-    /// Whether an unpublished change depends on a doubt.
-    pub(super) fn has_doubted_changes(&self) -> bool {
-        !self.receive_only && self.doubts().any(|doubt| self.has_strays_within(&doubt.path))
-    }
-
-    pub(super) fn has_strays_within(&self, directory: &str) -> bool {
-        let strays = self.index.strays();
-        let prefix = FolderPath::from(if directory.is_empty() {
-            String::new()
-        } else {
-            format!("{directory}/")
-        });
-        strays.contains(directory)
-            || strays.range(prefix..).next().is_some_and(|path| is_within(path, directory))
-    }
-
-    pub(super) fn doubts(&self) -> impl Iterator<Item = &Hold> {
-        self.conditions.iter().flat_map(|conditions| &conditions.doubts)
-    }
-
-    /// Whether what is at a path is no evidence of a deliberate change.
-    pub(super) fn is_doubted(&self, path: &str) -> bool {
-        self.doubts().any(|doubt| is_within(path, &doubt.path))
+        self.publisher.surveyed(&view!(self), turn);
     }
 
     /// Follows new conditions. Returns whether they replace earlier ones.
@@ -307,25 +273,25 @@ impl Folder {
             return false;
         }
         let old = self.conditions.replace(Arc::clone(&new));
-        self.trusting = false;
-        // A directory that is in doubt already may have been replaced or restored once more.
-        for doubt in &new.doubts {
-            let under_way = doubt.reason == HoldReason::Restored && old.is_some();
+        self.publisher.trusting = false;
+        // A directory that is unverified already may have been replaced or restored once more.
+        for hold in &new.doubts {
+            let under_way = hold.reason == HoldReason::Restored && old.is_some();
             let until = if under_way { turn.now + RESTORE_TAKES } else { turn.now };
-            self.suspect_until = self.suspect_until.max(Some(until));
+            self.publisher.suspect_until = self.publisher.suspect_until.max(Some(until));
             if old.is_some() {
                 self.schedule.rescan(turn.now);
             }
         }
         if old.as_ref().is_none_or(|old| old.filter != new.filter) {
-            self.declines = false;
+            self.puller.declines = false;
             let selection = old.as_ref().map(|old| &old.filter.selection);
             self.copies.follow_selection(selection, &new.filter.selection);
             if self.exclusions.follow_filter(&view!(self)) {
                 self.state_changed(turn.now);
             }
             self.replicas.touch_all();
-            self.park_ignored(turn);
+            self.park_left_out(turn);
             if old.is_some() {
                 self.schedule.rescan(turn.now);
                 self.recheck(turn);
@@ -336,16 +302,17 @@ impl Folder {
 
     /// Takes ignored paths out of the index. From then on nothing that happens to them counts, and when they are
     /// included again, missing files are fetched.
-    pub(super) fn park_ignored(&mut self, turn: &mut Turn) {
-        let is_ignored =
-            |path: &str, kind: &Kind| self.view().is_ignored(path, *kind == Kind::Directory);
+    pub(super) fn park_left_out(&mut self, turn: &mut Turn) {
+        let is_left_out =
+            |path: &str, kind: &Kind| !self.view().keeps(path, *kind == Kind::Directory);
         let wants = self
+            .puller
             .wants
             .iter()
-            .filter(|(path, want)| !want.is_applying() && is_ignored(path, &want.entry.kind));
+            .filter(|(path, want)| !want.is_applying() && is_left_out(path, &want.entry.kind));
         let wants: Vec<FolderPath> = wants.map(|(path, _)| path.clone()).collect();
         let rows = self.index.iter().filter(|(path, row)| {
-            is_ignored(path, &row.entry.kind) && !self.wants.is_applying(path)
+            is_left_out(path, &row.entry.kind) && !self.puller.wants.is_applying(path)
         });
         let rows: Vec<FolderPath> = rows.map(|(path, _)| path).collect();
         for path in &wants {
@@ -359,19 +326,19 @@ impl Folder {
 
     /// Lets exclusions follow the members' renames.
     pub(super) fn follow_exclusions(&mut self, turn: &mut Turn) {
-        let errands = self.exclusions.advance(&view!(self), turn.now);
-        if errands.recheck {
+        let actions = self.exclusions.advance(&view!(self), turn.now);
+        if actions.recheck {
             self.replicas.touch_all();
             self.recheck(turn);
         }
         turn.out.extend(
-            errands.exclude.into_iter().map(|path| Effect::Exclude { folder: self.id, path }),
+            actions.exclude.into_iter().map(|path| Effect::Exclude { folder: self.id, path }),
         );
     }
 
     /// Gives up the members' changes that an exclusion may be about to cover.
     pub(super) fn drop_held_wants(&mut self, turn: &mut Turn) {
-        let held = self.wants.iter().filter(|(path, want)| {
+        let held = self.puller.wants.iter().filter(|(path, want)| {
             want.origin == Origin::Remote && !want.is_applying() && self.exclusions.holds(path)
         });
         for path in Vec::from_iter(held.map(|(path, _)| path.clone())) {
@@ -381,8 +348,7 @@ impl Folder {
 
     pub(super) fn park(&mut self, path: &FolderPath, turn: &mut Turn) {
         if let Some(row) = self.index.get(path).filter(Row::is_shared) {
-            let is_unselected =
-                self.excludes(path) == Some(true) && !self.view().is_ruled_out(path, false);
+            let is_unselected = self.view().state_of(path, false) == PathState::Excluded;
             self.copies.dropped(is_unselected && row.entry.kind.has_content());
         }
         self.save(path, RowUpdate::Park, turn);
@@ -403,7 +369,7 @@ impl Folder {
         {
             return;
         }
-        if self.wants.active() > 0 || self.schedule.is_surveying() {
+        if self.puller.wants.active() > 0 || self.schedule.is_surveying() {
             return self.damage.postpone_scrub(turn.now);
         }
         let Some(paths) = self.damage.begin_step(&self.index, turn.now, turn.unix_ms) else {
@@ -417,51 +383,6 @@ impl Folder {
         let (scan, scope) = (turn.next_number(), Scope::Scrub(paths));
         self.schedule.add(scan, scope.clone(), turn.now);
         turn.out.push(Effect::Scan { folder: self.id, scan, scope, paced: self.paced(turn.now) });
-    }
-
-    /// Handles a path that differs from its row, if it is or stays damaged. Returns whether it does.
-    pub(super) fn holds_as_damaged(
-        &mut self,
-        path: &FolderPath,
-        row: &Row,
-        (seen, stamp): (&Seen, Option<Stamp>),
-        damage: Option<Damage>,
-        turn: &mut Turn,
-    ) -> bool {
-        let held = || Row { entry: row.entry.clone(), stamp, stray: Some(Box::new(seen.clone())) };
-        match self.damage.examine(path, row, seen, damage) {
-            Finding::Sound => {}
-            Finding::Damaged => {
-                // The row must not be saved without its mark, or the next run would publish it.
-                self.save_state_now(turn);
-                self.put(path, held(), turn);
-                self.view().warn(FolderProblem::Damaged(vec![path.to_string()]), turn);
-                self.repair(path, turn);
-            }
-            Finding::StillDamaged => self.put(path, held(), turn),
-            Finding::Changed => {
-                if self.is_reverting(path) {
-                    self.drop_want(path, turn);
-                }
-                self.end_damage(path, false, turn);
-            }
-        }
-        self.damage.has(path)
-    }
-
-    fn repair(&mut self, path: &FolderPath, turn: &mut Turn) {
-        let may_begin = self.damage.is_certain(path) && self.wants.get(path).is_none();
-        if let Some(row) = self.index.get(path).filter(|_| may_begin) {
-            self.wants.insert(path.clone(), row.entry, self.sources(), Origin::Revert);
-            self.replicas.refresh(None);
-            self.contact_all(Urgency::Change, turn.now);
-        }
-    }
-
-    pub(super) fn end_damage(&mut self, path: &str, is_repaired: bool, turn: &Turn) {
-        if self.damage.end(path, is_repaired, turn.unix_ms) {
-            self.state_changed(turn.now);
-        }
     }
 }
 

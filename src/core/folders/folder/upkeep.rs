@@ -3,12 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{Folder, PATHS_MAX, Turn};
+use super::{Alerts, Contacts, FolderView, Turn};
 use crate::backoff;
-use crate::folders::event::{Effect, RowUpdate, Tidy};
+use crate::folders::event::{Effect, Tidy};
 use crate::folders::index::{FolderPath, above};
 use crate::folders::status::HistoryUsage;
-use crate::mesh::access::FolderRole;
 use crate::mesh::{NodeId, Time};
 
 /// An emptied directory stays for this long. If a file was only renamed in it, the directory keeps its permissions.
@@ -24,12 +23,12 @@ pub const TOMBSTONES_MAX: usize = 1 << 16;
 
 /// The housekeeping of one folder.
 #[derive(Debug)]
-pub(super) struct Upkeep {
+pub(in crate::folders) struct Upkeep {
     /// Directories that deletions may have emptied, and those that are being removed.
     emptied: BTreeSet<FolderPath>,
     pruning: BTreeSet<FolderPath>,
     /// The directories of the last removal. A scan may still report them.
-    pruned: BTreeSet<FolderPath>,
+    pub pruned: BTreeSet<FolderPath>,
     /// Emptied directories that stay because a wanted file belongs in them.
     spared: BTreeSet<FolderPath>,
     /// When this node has last deleted something in each directory, and when each member has last confirmed all changes.
@@ -37,6 +36,8 @@ pub(super) struct Upkeep {
     confirmed: BTreeMap<NodeId, Time>,
     /// Directories that stay even if they are empty, because no member has emptied them alone.
     shared: BTreeSet<FolderPath>,
+    /// Those among them that the folder must scan.
+    pub unscanned: Vec<FolderPath>,
     prune_at: Option<Time>,
     tidy_at: Time,
     tidy_wait: Duration,
@@ -55,6 +56,7 @@ impl Upkeep {
             deleted_in: BTreeMap::new(),
             confirmed: BTreeMap::new(),
             shared: BTreeSet::new(),
+            unscanned: Vec::new(),
             prune_at: None,
             tidy_at: now,
             tidy_wait: TIDY_AFTER,
@@ -116,130 +118,94 @@ impl Upkeep {
         let prune = self.prune_at.filter(|_| self.pruning.is_empty());
         prune.into_iter().chain((!self.tidying).then_some(self.tidy_at)).min()
     }
-}
 
-impl Folder {
-    pub(super) fn keep_up(&mut self, turn: &mut Turn) {
-        if self.wants.len() == 0 {
-            let spared = std::mem::take(&mut self.upkeep.spared);
-            for path in spared.iter().filter(|path| !self.index.has_below(path)) {
-                self.upkeep.emptied(path, turn.now);
+    /// Prunes and tidies, if that is due.
+    pub(super) fn advance(
+        &mut self,
+        alerts: &Alerts,
+        contacts: &Contacts,
+        folder: &FolderView,
+        turn: &mut Turn,
+    ) {
+        if folder.wants.len() == 0 {
+            let spared = std::mem::take(&mut self.spared);
+            for path in spared.iter().filter(|path| !folder.index.has_below(path)) {
+                self.emptied(path, turn.now);
             }
         }
-        if self.upkeep.pruning.is_empty()
-            && self.upkeep.prune_at.take_if(|at| *at <= turn.now).is_some()
-        {
-            self.prune(turn);
+        if self.pruning.is_empty() && self.prune_at.take_if(|at| *at <= turn.now).is_some() {
+            self.prune(folder, turn);
         }
-        if !self.upkeep.tidying && self.upkeep.tidy_at <= turn.now {
-            match self.alerts.unrecorded_until() {
+        if !self.tidying && self.tidy_at <= turn.now {
+            match alerts.unrecorded_until() {
                 // The state before a mass change is protected only once the change is recorded.
-                Some(at) => self.upkeep.tidy_at = at.max(turn.now) + TIDY_AFTER,
-                None => self.tidy(turn),
+                Some(at) => self.tidy_at = at.max(turn.now) + TIDY_AFTER,
+                None => self.tidy(contacts, folder, turn),
             }
-        }
-        let is_crowded = self.index.tombstones() >= TOMBSTONES_MAX;
-        if is_crowded && !self.removals.are_reported() && self.is_confirmed_by_all() {
-            self.collect_tombstones(turn);
-        }
-        if self.limit_reached && self.index.len() + self.wants.len() < PATHS_MAX - PATHS_MAX / 64 {
-            self.limit_reached = false;
-            self.replicas.touch_all();
-            self.schedule.rescan(turn.now);
-            self.recheck(turn);
         }
     }
 
-    fn prune(&mut self, turn: &mut Turn) {
-        for path in &self.upkeep.shared {
-            if self.upkeep.emptied.remove(path) {
+    fn prune(&mut self, folder: &FolderView, turn: &mut Turn) {
+        for path in &self.shared {
+            if self.emptied.remove(path) {
                 // If it is empty, it gets an entry.
-                self.schedule.look(path.clone(), turn.now);
+                self.unscanned.push(path.clone());
             }
         }
-        if self.wants.len() == 0 {
-            self.upkeep.shared.clear();
+        if folder.wants.len() == 0 {
+            self.shared.clear();
         }
         let is_unused = |path: &FolderPath| {
-            let listed = self.index.get(path).is_some_and(|row| row.kind().is_live());
-            !listed && !self.index.has_below(path) && !self.wants.fills(path)
+            let listed = folder.index.get(path).is_some_and(|row| row.kind().is_live());
+            !listed && !folder.index.has_below(path) && !folder.wants.fills(path)
         };
         let unused: BTreeSet<FolderPath> =
-            self.upkeep.emptied.iter().filter(|path| is_unused(path)).cloned().collect();
-        let emptied = std::mem::take(&mut self.upkeep.emptied);
-        self.upkeep.spared.extend(emptied.into_iter().filter(|path| self.wants.fills(path)));
+            self.emptied.iter().filter(|path| is_unused(path)).cloned().collect();
+        let emptied = std::mem::take(&mut self.emptied);
+        self.spared.extend(emptied.into_iter().filter(|path| folder.wants.fills(path)));
         if !unused.is_empty() {
             // In reverse order, each directory comes after everything in it.
             turn.out.push(Effect::Prune {
-                folder: self.id,
+                folder: folder.id,
                 directories: unused.iter().rev().cloned().collect(),
             });
-            self.upkeep.pruning = unused;
+            self.pruning = unused;
         }
     }
 
     /// The emptied directories are removed.
     pub fn pruned(&mut self) {
-        self.upkeep.pruned = std::mem::take(&mut self.upkeep.pruning);
+        self.pruned = std::mem::take(&mut self.pruning);
     }
 
-    /// Whether an empty directory that a scan reports is only what a remote deletion has left, and so no local change.
-    pub(super) fn is_left_by_deletion(&mut self, path: &FolderPath, turn: &Turn) -> bool {
-        // The report may come before the deletion's own, or after the directory is gone.
-        let unsure = self.upkeep.pruned.remove(path) || self.wants.is_deleting_below(path);
-        if unsure {
-            self.look(path, turn);
-        }
-        unsure || self.upkeep.emptied.contains(path) || self.upkeep.pruning.contains(path)
+    /// Whether an empty directory is about to be removed.
+    pub fn will_prune(&self, path: &str) -> bool {
+        self.emptied.contains(path) || self.pruning.contains(path)
     }
 
-    fn tidy(&mut self, turn: &mut Turn) {
-        let informed = self.trusted_writers().any(|id| {
-            (self.members.contains_key(&id) || self.is_idle(&id)) && self.backlog_of(&id) == Some(0)
+    fn tidy(&mut self, contacts: &Contacts, folder: &FolderView, turn: &mut Turn) {
+        let informed = folder.trusted_writers().any(|id| {
+            (folder.members.contains_key(&id) || contacts.is_idle(&id, folder))
+                && folder.backlog_of(&id) == Some(0)
         });
-        let complete = informed && self.wants.len() == 0 && self.owed() == 0;
-        let upkeep = &mut self.upkeep;
-        let full = upkeep.tidy_all_at <= turn.now;
+        let complete = informed && folder.wants.len() == 0 && contacts.owed() == 0;
+
+        let full = self.tidy_all_at <= turn.now;
         if full {
-            upkeep.tidy_all_at = turn.now + TIDY_ALL_EVERY;
+            self.tidy_all_at = turn.now + TIDY_ALL_EVERY;
         }
-        upkeep.tidying = true;
-        upkeep.tidy_wait = backoff::next(upkeep.tidy_wait, TIDY_ALL_EVERY);
-        upkeep.tidy_at = upkeep.tidy_all_at.min(turn.now + upkeep.tidy_wait);
-        turn.out.push(Effect::Tidy { folder: self.id, tidy: Tidy { full, complete } });
+        self.tidying = true;
+        self.tidy_wait = backoff::next(self.tidy_wait, TIDY_ALL_EVERY);
+        self.tidy_at = self.tidy_all_at.min(turn.now + self.tidy_wait);
+        turn.out.push(Effect::Tidy { folder: folder.id, tidy: Tidy { full, complete } });
     }
 
     /// The history was tidied. `open`: whether a program may still write to a replaced file.
     pub fn tidied(&mut self, usage: Option<HistoryUsage>, open: bool, turn: &Turn) {
-        self.upkeep.tidying = false;
-        self.upkeep.usage = usage.unwrap_or(self.upkeep.usage);
+        self.tidying = false;
+        self.usage = usage.unwrap_or(self.usage);
         if open {
-            self.upkeep.tidy_at = self.upkeep.tidy_at.min(turn.now + TIDY_AFTER * 3);
-        }
-    }
-
-    /// Whether every known member has confirmed every change.
-    fn is_confirmed_by_all(&self) -> bool {
-        // An excluded node sees no members, and they have confirmed nothing.
-        self.own_role != FolderRole::Excluded
-            && self.wants.len() == 0
-            && self.replicas.have_everything(&self.view())
-            && self.view().member_ids().iter().all(|id| self.backlog_of(id) == Some(0))
-    }
-
-    /// Forgets the oldest deletions. All members have applied them, so none has the files.
-    fn collect_tombstones(&mut self, turn: &mut Turn) {
-        let tombstones = self.index.tombstone_rows();
-        let mut tombstones: Vec<(i64, FolderPath)> =
-            tombstones.map(|(path, row)| (row.entry.modified_ns, path)).collect();
-        tombstones.sort_unstable();
-        tombstones.truncate(tombstones.len() - TOMBSTONES_MAX / 2);
-        self.state.horizon_ns =
-            self.state.horizon_ns.max(tombstones.last().map(|(deleted_ns, _)| *deleted_ns));
-        self.state_changed(turn.now);
-        for (_, path) in &tombstones {
-            self.save(path, RowUpdate::Remove, turn);
-            self.index.remove(path);
+            self.tidy_at = self.tidy_at.min(turn.now + TIDY_AFTER * 3);
         }
     }
 }

@@ -5,18 +5,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::removals::Removals;
 use super::replicas::Replicas;
 use super::wants::Wants;
-use super::{Phase, Turn};
+use super::{Damages, PATHS_MAX, Phase, Turn};
+use crate::folders::browsing::{Held, NamedKind};
 use crate::folders::entry::{Entry, Verdict};
 use crate::folders::event::Effect;
+use crate::folders::filter::PathState;
 use crate::folders::holder::Holder;
 use crate::folders::index::Index;
 use crate::folders::key::{FolderId, FolderKey};
-use crate::folders::member::{Member, Untaken};
+use crate::folders::member::Member;
 use crate::folders::problem::FolderProblem;
 use crate::folders::scan::Conditions;
+use crate::folders::schedule::Schedule;
 use crate::folders::state::FolderState;
+use crate::folders::status::Presence;
 use crate::mesh::NodeId;
 use crate::mesh::access::{Access, FolderRole};
+use crate::pieces::names::check_path;
 
 /// A [`Folder`](super::Folder) without its parts, for reading. The fields are described there.
 #[derive(Clone, Copy)]
@@ -37,6 +42,8 @@ pub(in crate::folders) struct FolderView<'a> {
     pub(super) members: &'a BTreeMap<NodeId, Member>,
     pub(super) writers: &'a BTreeSet<NodeId>,
     pub(super) removals: &'a Removals,
+    pub(super) schedule: &'a Schedule,
+    pub(super) damage: &'a Damages,
     pub(super) has_brought_files: bool,
 }
 
@@ -47,19 +54,21 @@ macro_rules! view {
             id: $folder.id,
             key: &$folder.key,
             name: &$folder.name,
-            me: &$folder.me,
-            label: &$folder.label,
-            access: &$folder.access,
-            own_role: $folder.own_role,
-            receive_only: $folder.receive_only,
+            me: &$folder.rights.me,
+            label: &$folder.rights.label,
+            access: &$folder.rights.access,
+            own_role: $folder.rights.own_role,
+            receive_only: $folder.rights.is_receive_only(),
             phase: &$folder.phase,
             state: &$folder.state,
             conditions: $folder.conditions.as_deref(),
             index: &$folder.index,
-            wants: &$folder.wants,
+            wants: &$folder.puller.wants,
             members: &$folder.members,
-            writers: &$folder.writers,
+            writers: &$folder.rights.writers,
             removals: &$folder.removals,
+            schedule: &$folder.schedule,
+            damage: &$folder.damage,
             has_brought_files: $folder.copies.has_brought_files(),
         }
     };
@@ -75,14 +84,20 @@ impl<'a> FolderView<'a> {
         matches!(self.phase, Phase::Starting | Phase::Running)
     }
 
-    /// Whether the members' state of a path is not taken.
-    pub fn is_ignored(&self, path: &str, directory: bool) -> bool {
-        self.conditions.is_some_and(|known| known.filter.declines(path, directory, self.index))
+    /// What a path is on this device. Before the first scan, no rule is known.
+    pub fn state_of(&self, path: &str, directory: bool) -> PathState {
+        self.conditions
+            .map_or(PathState::Kept, |known| known.filter.state(path, directory, self.index))
     }
 
-    /// Whether that is so whatever the user selects.
-    pub fn is_ruled_out(&self, path: &str, directory: bool) -> bool {
-        self.conditions.is_some_and(|known| known.filter.rules_out(path, directory))
+    /// Whether the members' state of a path is downloaded.
+    pub fn keeps(&self, path: &str, directory: bool) -> bool {
+        self.state_of(path, directory) == PathState::Kept
+    }
+
+    /// Whether the index has room for another path.
+    pub fn has_room(&self) -> bool {
+        self.index.len() + self.wants.len() < PATHS_MAX
     }
 
     /// The most that another node may do. While this node is excluded, it deals with nobody.
@@ -177,11 +192,6 @@ impl<'a> FolderView<'a> {
         Some(record.backlog? + self.state.changes.saturating_sub(record.changes))
     }
 
-    /// Why an ignored path is not taken.
-    pub fn why_untaken(&self, path: &str) -> Untaken {
-        if self.is_ruled_out(path, false) { Untaken::Ignored } else { Untaken::Unselected }
-    }
-
     /// How a member's entry compares with the index.
     pub fn judge(&self, path: &str, entry: &Entry) -> Verdict {
         let Some(row) = self.index.get(path) else { return Verdict::Take { conflict: false } };
@@ -201,5 +211,62 @@ impl<'a> FolderView<'a> {
     /// Whether an entry is a deletion that this node has forgotten.
     pub fn is_collected(&self, entry: &Entry) -> bool {
         !entry.kind.is_live() && Some(entry.modified_ns) <= self.state.horizon_ns
+    }
+
+    /// Whether frames about the folder may pass between this node and another one now.
+    pub fn talks_to(&self, id: &NodeId) -> bool {
+        !self.is_excluded(id) && !self.access.is_held(id)
+    }
+
+    /// The members that may change the folder, linked or not.
+    pub fn trusted_writers(self) -> impl Iterator<Item = NodeId> + use<'a> {
+        self.writers.iter().copied().filter(move |id| self.may_write(id))
+    }
+
+    /// Whether entries are exchanged. A new folder sends its files while they are being read, which may take hours.
+    pub fn is_talking(&self) -> bool {
+        let is_read = *self.phase == Phase::Starting && self.state.adopting;
+        *self.phase == Phase::Running || is_read && self.conditions.is_some()
+    }
+
+    /// Whether a member kept the whole folder when it last reported.
+    pub fn is_kept_by(&self, id: &NodeId) -> bool {
+        let record = self.state.members.get(id);
+        record.is_some_and(|record| record.last_contact_ms > 0 && !record.partial && !record.legacy)
+    }
+
+    /// What the index has of a file. It is no copy if anything is about to replace it.
+    pub fn held(&self, (path, kind): &NamedKind) -> Held {
+        let is_synced = *self.phase == Phase::Running
+            && kind.has_content()
+            && check_path(path).is_ok()
+            && self.keeps(path, false);
+        match self.index.get(path).filter(|_| is_synced) {
+            None => Held::Nothing,
+            Some(_) if self.damage.has(path) => Held::Damaged,
+            Some(row) if !row.kind().is_like(kind) => Held::OtherVersion,
+            Some(row) if row.local_change.is_some() || self.wants.get(path).is_some() => {
+                Held::Nothing
+            }
+            Some(_) => Held::Copy,
+        }
+    }
+
+    /// Whether the user has excluded a path; none before the first scan.
+    pub fn excludes(&self, path: &str) -> Option<bool> {
+        self.conditions.as_ref().map(|known| known.filter.selection.excludes(path))
+    }
+
+    /// The members whose word about a file counts, or would if this device were not excluded.
+    pub fn vouchers(&self) -> Vec<NodeId> {
+        let may_write = |id: &NodeId| self.access.folder_role(&self.id.0, id) == FolderRole::Write;
+        let writers = self.writers.iter().copied().filter(may_write);
+        writers.filter(|id| *id != *self.me && self.has_joined(id)).collect()
+    }
+
+    /// Whether a member has said that it does not sync the folder for now.
+    pub fn is_absent(&self, id: &NodeId) -> bool {
+        let presence = self.state.members.get(id).map(|record| record.presence);
+        matches!(presence, Some(Presence::Paused | Presence::Stopped))
     }
 }

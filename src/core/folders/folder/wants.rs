@@ -160,7 +160,7 @@ impl Want {
     }
 
     /// Why the want is stuck, if the user should know.
-    pub fn trouble(&self) -> Option<&str> {
+    pub fn error(&self) -> Option<&str> {
         match &self.stage {
             Stage::Waiting { why, passing, .. } if !passing || self.failures > 2 => Some(why),
             _ => None,
@@ -178,8 +178,8 @@ pub(super) struct Wants {
     /// Wants with parts to request: urgent ones, then small files, then the others by size.
     hungry: BTreeSet<(u64, FolderPath)>,
     waiting: BTreeSet<(Time, FolderPath)>,
-    /// The last trouble of each want. It stays while the want is tried again.
-    troubles: BTreeMap<FolderPath, Box<str>>,
+    /// The last error of each want. It stays while the want is tried again.
+    errors: BTreeMap<FolderPath, Box<str>>,
     /// Those among them whose last write has found the disk full.
     unfitting: BTreeSet<FolderPath>,
     /// Number of wants that use the disk or the network, and of large files and deletions among them.
@@ -201,7 +201,7 @@ impl Wants {
 
     /// Number of wants that are not stuck.
     pub fn under_way(&self) -> usize {
-        self.len() - self.troubles.len()
+        self.len() - self.errors.len()
     }
 
     /// The size of all wanted files.
@@ -253,7 +253,7 @@ impl Wants {
 
     /// Whether a member has sent a deferred entry, or can deliver a want that is not stuck.
     pub fn depend_on(&self, peer: &Holder) -> bool {
-        self.held_by(peer).any(|(_, want)| want.trouble().is_none())
+        self.held_by(peer).any(|(_, want)| want.error().is_none())
             || self.deferred.values().flatten().any(|(sender, _)| sender == peer)
     }
 
@@ -315,7 +315,7 @@ impl Wants {
 
     pub fn remove(&mut self, path: &FolderPath) -> Option<Want> {
         self.index(path, false);
-        self.troubles.remove(path);
+        self.errors.remove(path);
         self.unfitting.remove(path);
         self.rules.remove(path);
         let want = self.all.remove(path)?;
@@ -403,8 +403,8 @@ impl Wants {
         want.failures = want.failures.saturating_add(1);
         want.lacking = 0;
         self.set_stage(path, Stage::Waiting { until, why: why.into(), passing });
-        if let Some(why) = self.all.get(path).and_then(Want::trouble) {
-            self.troubles.insert(path.clone(), why.into());
+        if let Some(why) = self.all.get(path).and_then(Want::error) {
+            self.errors.insert(path.clone(), why.into());
         }
     }
 
@@ -517,8 +517,8 @@ impl Wants {
     }
 
     /// Paths whose changes keep failing, and the reasons.
-    pub fn troubles(&self) -> impl ExactSizeIterator<Item = (&FolderPath, &str)> {
-        self.troubles.iter().map(|(path, why)| (path, &**why))
+    pub fn errors(&self) -> impl ExactSizeIterator<Item = (&FolderPath, &str)> {
+        self.errors.iter().map(|(path, why)| (path, &**why))
     }
 
     /// The paths among them that do not fit on the disk.
@@ -527,16 +527,16 @@ impl Wants {
     }
 
     pub fn set_unfitting(&mut self, path: &FolderPath, is_unfitting: bool) {
-        if is_unfitting && self.troubles.contains_key(path) {
+        if is_unfitting && self.errors.contains_key(path) {
             self.unfitting.insert(path.clone());
         } else {
             self.unfitting.remove(path);
         }
     }
 
-    /// The last trouble of a want, even while it is tried again.
-    pub fn last_trouble(&self, path: &str) -> Option<&str> {
-        self.troubles.get(path).map(|why| &**why)
+    /// The last error of a want, even while it is tried again.
+    pub fn last_error(&self, path: &str) -> Option<&str> {
+        self.errors.get(path).map(|why| &**why)
     }
 
     /// Keeps a member's entry until the want of its path can be replaced.

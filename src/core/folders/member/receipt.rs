@@ -1,6 +1,7 @@
 //! The files that a holder has offered, and that this device has not taken.
 
 use crate::folders::copies::{Intake, PathRanges};
+use crate::folders::filter::PathState;
 use crate::folders::index::Index;
 use crate::folders::packed::PackedMap;
 
@@ -13,6 +14,17 @@ pub(in crate::folders) enum Untaken {
     Unselected,
     /// Only a read-only copy has offered it.
     Orphan,
+}
+
+impl Untaken {
+    /// None for a path that is downloaded.
+    pub fn of(state: PathState) -> Option<Untaken> {
+        match state {
+            PathState::Kept => None,
+            PathState::OnDemand | PathState::Excluded => Some(Untaken::Unselected),
+            PathState::Ignored => Some(Untaken::Ignored),
+        }
+    }
 }
 
 /// These files, since the last comparison began.

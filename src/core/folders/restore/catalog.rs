@@ -269,7 +269,7 @@ pub fn describe_current(path: &str, row: &Row) -> FileVersion {
         number: 0,
         kind: seen.kind,
         modified_ns: seen.modified_ns,
-        by: if row.stray.is_some() { String::new() } else { row.entry.by.to_string() },
+        by: if row.local_change.is_some() { String::new() } else { row.entry.by.to_string() },
         replaced_ms: None,
         deleted: false,
         here: true,

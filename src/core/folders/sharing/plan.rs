@@ -71,7 +71,7 @@ impl Folders {
             || accepted.is_some_and(|share| !share.read_only);
         let joined = if grant == Grant::Write { writer } else { member };
         if grant != Grant::Nothing {
-            if folder.own_role == FolderRole::Excluded {
+            if folder.rights.own_role == FolderRole::Excluded {
                 return Err(ShareError::ExcludedHere);
             }
             if grant != Grant::Read && !grants_writing(folder) {

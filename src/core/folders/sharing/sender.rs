@@ -48,7 +48,7 @@ fn new_share(read_only: bool, rng: &mut SeededRng) -> Share {
 
 /// Whether this node can pass on the `Write` key.
 pub(super) fn grants_writing(folder: &Folder) -> bool {
-    folder.key.writes() && folder.own_role == FolderRole::Write
+    folder.key.writes() && folder.rights.own_role == FolderRole::Write
 }
 
 impl Sharing {
@@ -167,7 +167,7 @@ impl Sharing {
         if *old == around.me {
             // No admin can take a folder from this node without its consent.
             let agrees = around.access.roster.as_ref()?.handovers.contains(&(*old, *new));
-            return (agrees && folder.own_role != FolderRole::Excluded)
+            return (agrees && folder.rights.own_role != FolderRole::Excluded)
                 .then(|| !grants_writing(folder));
         }
         let share = self.book.sent.get(&(*old, *id));
@@ -204,7 +204,8 @@ impl Sharing {
             let stands = share.state.is_open() && around.allows(&node, &id);
             let folder = around.folders.get(&id).filter(|_| stands)?;
             let writes = grants_writing(folder);
-            let writers = writes.then_some(around.me).into_iter().chain(folder.trusted_writers());
+            let writers =
+                writes.then_some(around.me).into_iter().chain(folder.view().trusted_writers());
             Some(FolderFrame::Offer(Box::new(Offer {
                 number: share.number,
                 key: if writes && !share.read_only { folder.key } else { folder.key.reader() },

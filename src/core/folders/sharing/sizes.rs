@@ -59,7 +59,7 @@ impl Sizes {
             let size = FolderSize {
                 files: totals.files,
                 bytes: totals.bytes,
-                is_whole: folder.coverage("", around.now) == Coverage::Whole,
+                is_whole: folder.status().coverage("", around.now) == Coverage::Whole,
             };
             match self.told.get(&(peer, id)) {
                 Some(told) if *told == size => {}

@@ -180,9 +180,9 @@ fn index_rows_keep_their_bytes() {
     check_postcard(
         "folder-row",
         &[
-            ("deleted", Row { entry: entry(Kind::Deleted), stamp: None, stray: None }),
-            ("file", Row { entry: entry(FILE), stamp, stray: None }),
-            ("stray", Row { entry: entry(FILE), stamp, stray }),
+            ("deleted", Row { entry: entry(Kind::Deleted), stamp: None, local_change: None }),
+            ("file", Row { entry: entry(FILE), stamp, local_change: None }),
+            ("stray", Row { entry: entry(FILE), stamp, local_change: stray }),
         ],
     );
 }

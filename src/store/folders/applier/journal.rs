@@ -207,9 +207,9 @@ impl Applier<'_> {
     /// The result of an interrupted change, if it was made and the index does not know that yet.
     fn outcome(&self, change: &Apply, done: Done) -> io::Result<Option<Done>> {
         let row = self.site.tables().row(&self.site.id, &change.path).map_err(io::Error::other)?;
-        let unsaved = row
-            .as_ref()
-            .is_none_or(|row| row.entry != change.row.entry || row.stray != change.row.stray);
+        let unsaved = row.as_ref().is_none_or(|row| {
+            row.entry != change.row.entry || row.local_change != change.row.local_change
+        });
         if !unsaved || row.and_then(|row| row.stamp) != change.known {
             return Ok(None);
         }

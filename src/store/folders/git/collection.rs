@@ -95,6 +95,6 @@ fn read(root: &Root, path: &str, bytes_max: usize) -> io::Result<Option<Written>
     let text = file.read_at_most(bytes_max)?;
     let now = stamp(&file.meta()?);
     let row = site.tables().row(&site.id, path).map_err(io::Error::other)?;
-    let published = row.filter(|row| row.stamp == Some(now) && row.stray.is_none());
+    let published = row.filter(|row| row.stamp == Some(now) && row.local_change.is_none());
     Ok(Some(Written { text, author: published.map(|row| row.entry.by.to_string()) }))
 }

@@ -49,7 +49,7 @@ impl History<'_> {
                     scope,
                     after,
                     |path, row, since_ms| {
-                        let served = row.stray.is_none() && row.kind().bytes() > 0;
+                        let served = row.local_change.is_none() && row.kind().bytes() > 0;
                         if !row.kind().is_live() || member && !served || filter.ignores(path, false)
                         {
                             return ControlFlow::Continue(());

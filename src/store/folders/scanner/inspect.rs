@@ -232,7 +232,7 @@ impl Inspector<'_> {
         }
         let Some((place, meta)) = located else {
             let settling =
-                row.as_ref().is_some_and(|row| row.stray.is_some() && row.stamp.is_none());
+                row.as_ref().is_some_and(|row| row.local_change.is_some() && row.stamp.is_none());
             if settling && self.is_removal_under_way() {
                 return Ok(Step::Done(Outcome::Moving));
             }

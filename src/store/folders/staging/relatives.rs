@@ -23,7 +23,7 @@ const COMPARED_MAX: usize = 4;
 pub fn note_deletion(site: &Site, change: &Apply) {
     if let Some(content) = change.old.content().filter(|content| content.bytes > SMALL_BYTES)
         && !change.row.kind().is_live()
-        && matches!(site.tables().row(&site.id, &change.path), Ok(Some(row)) if row.stray.is_none())
+        && matches!(site.tables().row(&site.id, &change.path), Ok(Some(row)) if row.local_change.is_none())
     {
         locked(&site.partials.deleted).add(content);
     }
@@ -64,7 +64,7 @@ fn listed_near(site: &Site, path: &str, new: Content) -> Vec<Content> {
     for scope in BTreeSet::from([split(path).0, ""]) {
         let mut rows = new.bytes / BYTES_PER_ROW;
         let visited = site.tables().visit_rows_after(&site.id, scope, "", |_, row, _| {
-            let published = row.entry.kind.content().filter(|_| row.stray.is_none());
+            let published = row.entry.kind.content().filter(|_| row.local_change.is_none());
             contents.extend(published.filter(|old| old.bytes >= new.bytes / 2));
             rows = rows.saturating_sub(1);
             if rows == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }

@@ -424,7 +424,7 @@ fn record_of(old: &Row, since_ms: u64, change: &Change) -> HistoryRow {
     } else {
         Fate::Deleted
     };
-    let by = if old.stray.is_some() { Default::default() } else { old.entry.by.clone() };
+    let by = if old.local_change.is_some() { Default::default() } else { old.entry.by.clone() };
     let record = Record {
         seen: old.seen(),
         by,
@@ -434,7 +434,7 @@ fn record_of(old: &Row, since_ms: u64, change: &Change) -> HistoryRow {
     };
     HistoryRow {
         record,
-        published: old.stray.is_none(),
+        published: old.local_change.is_none(),
         age_ms: change.age_ms,
         stored: change.stored,
     }

@@ -109,8 +109,11 @@ fn requests_reveal_nothing_about_an_unpublished_version() {
         fs::write(receiver.path("x"), &private).unwrap();
         if scanned {
             let (seen, stamp) = receiver.scan().remove(0).now.unwrap();
-            let row =
-                Row { stamp: Some(stamp), stray: Some(seen.into()), ..receiver.row("x").unwrap() };
+            let row = Row {
+                stamp: Some(stamp),
+                local_change: Some(seen.into()),
+                ..receiver.row("x").unwrap()
+            };
             receiver
                 .store
                 .save(&receiver.id, vec![("x".into(), RowUpdate::Put(row), 10)], None)

@@ -134,7 +134,7 @@ impl ExposureMemo {
     fn add_unpublished(&self, safety: &mut Safety, row: &FolderRow, folder: &FolderView) {
         let damaged = row.holds.iter().filter(|hold| hold.reason == HoldReason::Damaged);
         let damaged = Vec::from_iter(damaged.map(|hold| &hold.path));
-        let count = folder.index.stray_files().min(row.local.count).saturating_sub(damaged.len());
+        let count = folder.index.edited_files().min(row.local.count).saturating_sub(damaged.len());
         if count == 0 {
             return;
         }
@@ -142,7 +142,7 @@ impl ExposureMemo {
         safety.only_here_since_ms =
             safety.only_here_since_ms.into_iter().chain(self.edited_ms).min();
         let paths = &mut safety.only_here_paths;
-        for (path, action) in row.local.paths.iter().take(folder.index.stray_files()) {
+        for (path, action) in row.local.paths.iter().take(folder.index.edited_files()) {
             if *action != Action::Deleted && !damaged.contains(&path) && !paths.contains(path) {
                 paths.push(path.clone());
             }

@@ -283,7 +283,7 @@ impl Copies {
         self.follow_backups(folder, replicas, turn);
         let memo = &mut self.memo;
         keep_since(&mut memo.paused_ms, *folder.phase == Phase::Paused, turn.unix_ms);
-        keep_since(&mut memo.exposure.edited_ms, folder.index.stray_files() > 0, turn.unix_ms);
+        keep_since(&mut memo.exposure.edited_ms, folder.index.edited_files() > 0, turn.unix_ms);
         let stamp = self.stamp_to_save(turn.unix_ms);
         if std::mem::replace(&mut self.saved_stamp, stamp) != stamp {
             self.saving = self.saving.max(Saving::Soon);

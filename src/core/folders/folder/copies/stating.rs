@@ -128,11 +128,11 @@ pub(in crate::folders::folder) fn statement_for(
     wants: &Wants,
 ) -> Statement {
     let mut gaps = member.receipt.gaps.clone();
-    let strays = index.strays().iter().map(|path| &**path);
+    let local_changes = index.local_changes().iter().map(|path| &**path);
     let is_published =
         |path: &&str| index.get(path).is_some_and(|row| row.entry.kind.has_content());
     if index.replaced_files() > 0 {
-        gaps.insert_sorted(strays.filter(is_published), index);
+        gaps.insert_sorted(local_changes.filter(is_published), index);
     }
     let has_rest = common.has_rest && wants.len() <= WANTS_NAMED;
     if has_rest {

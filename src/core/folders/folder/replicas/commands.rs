@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::paths::Comparison;
 use super::verifying::{Audit, Depth};
-use super::{Acceptances, Errand, Purpose, Replica, Replicas};
+use super::{Acceptances, Action, Purpose, Replica, Replicas};
 use crate::folders::event::Answer;
 use crate::folders::folder::{FolderView, Turn};
 use crate::folders::packed::PackedMap;
@@ -119,7 +119,7 @@ impl Replica {
         for slot in paths.filter_map(|item| self.log.ledger.get(&item.path())) {
             folder.note_early(&slot.stored.entry.version, 0, &mut all);
         }
-        self.errands.push(Errand::Accept(all));
+        self.actions.push(Action::Accept(all));
     }
 
     pub(super) fn is_asked_to_rekey(&self) -> bool {

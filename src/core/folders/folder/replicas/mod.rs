@@ -60,7 +60,7 @@ const BREATH: Duration = Duration::from_millis(1);
 
 /// What a replica needs from its folder, which it can only read.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Errand {
+pub(super) enum Action {
     /// Its memo has changed.
     Save,
     /// It can be asked for content.
@@ -338,7 +338,7 @@ pub(super) struct Replica {
     listed_keys: BTreeMap<Content, KeyId>,
     audit: Option<Audit>,
     commands: Vec<Waiting>,
-    errands: Vec<Errand>,
+    actions: Vec<Action>,
 }
 
 impl Replica {
@@ -366,7 +366,7 @@ impl Replica {
             listed_keys: BTreeMap::new(),
             audit: None,
             commands: Vec::new(),
-            errands: Vec::new(),
+            actions: Vec::new(),
         }
     }
 
@@ -417,8 +417,8 @@ impl Replica {
         self.is_stale = true;
     }
 
-    pub fn take_errands(&mut self) -> Vec<Errand> {
-        std::mem::take(&mut self.errands)
+    pub fn take_actions(&mut self) -> Vec<Action> {
+        std::mem::take(&mut self.actions)
     }
 
     /// Follows the graph and the member list. Returns whether its log must be read again, because
@@ -468,7 +468,7 @@ impl Replica {
 
     fn connect(&mut self) {
         if !std::mem::replace(&mut self.is_source, true) {
-            self.errands.push(Errand::Connected);
+            self.actions.push(Action::Connected);
         }
     }
 
@@ -478,7 +478,7 @@ impl Replica {
         self.plan_uploads_again();
         self.is_linked = false;
         if std::mem::take(&mut self.is_source) {
-            self.errands.push(Errand::Disconnected);
+            self.actions.push(Action::Disconnected);
         }
     }
 
@@ -530,7 +530,7 @@ impl Replica {
                 let digest = is_known.then(|| self.log.ledger.digest() & SHORT_DIGEST);
                 let summary =
                     Summary { mark, digest, heard_ms: turn.unix_ms, ..Summary::default() };
-                self.errands.push(Errand::Read(summary, is_latest));
+                self.actions.push(Action::Read(summary, is_latest));
             }
             (Purpose::Upload { paths, .. }, Ok(Done::Uploaded(results))) => {
                 self.uploaded(folder, paths, results)

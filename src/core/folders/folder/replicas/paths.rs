@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use super::{Errand, Replica};
+use super::{Action, Replica};
 use crate::folders::Holder;
 use crate::folders::entry::{Entry, Kind, Verdict};
 use crate::folders::folder::{FolderView, Turn};
 use crate::folders::index::{FolderPath, Row, Seen};
-use crate::folders::member::{Priority, Receipt};
+use crate::folders::member::{Priority, Receipt, Untaken};
 use crate::folders::packed::PackedMap;
 use crate::folders::replica::ledger::Slot;
 use crate::folders::replica::record::Condition;
@@ -157,7 +157,7 @@ impl Replica {
             return row.map_or(Step::Nothing, Step::Upload);
         };
         let theirs = &slot.stored.entry;
-        let is_ignored = || folder.is_ignored(path, theirs.kind == Kind::Directory);
+        let is_left_out = || !folder.keeps(path, theirs.kind == Kind::Directory);
         if slot.stored.condition != Condition::Sound {
             let is_implied = theirs.kind == Kind::Directory && folder.index.has_below(path);
             let is_news = !is_implied
@@ -166,7 +166,7 @@ impl Replica {
                 });
             return match slot.stored.condition {
                 Condition::Lost if is_news => Step::Lost,
-                _ if !is_news || is_ignored() => row.map_or(Step::Nothing, Step::Upload),
+                _ if !is_news || is_left_out() => row.map_or(Step::Nothing, Step::Upload),
                 _ => Step::Ask,
             };
         }
@@ -178,7 +178,7 @@ impl Replica {
                 // The author of the loser then makes the copy on its own disk.
                 let cannot_keep = || {
                     conflict_copy(folder, path, theirs, &row.entry.kind)
-                        .is_some_and(|copy| folder.is_ignored(&copy, false))
+                        .is_some_and(|copy| !folder.keeps(&copy, false))
                 };
                 if descends || cannot_keep() {
                     Step::Upload(row)
@@ -186,7 +186,7 @@ impl Replica {
                     Step::Absorb(slot.stored.entry)
                 }
             }
-            (Verdict::Take { .. }, _) if is_ignored() => Step::Nothing,
+            (Verdict::Take { .. }, _) if is_left_out() => Step::Nothing,
             (Verdict::Take { .. }, None) if folder.is_collected(theirs) => Step::Nothing,
             (Verdict::Take { .. }, _) if self.is_displaced(folder, path, &slot) => {
                 Step::Absorb(slot.stored.entry)
@@ -199,7 +199,7 @@ impl Replica {
     /// Whether a file on the replica is in the place of a directory with files that its author did not know.
     fn is_displaced(&self, folder: &FolderView, path: &str, file: &Slot) -> bool {
         let is_later = |(path, row): (FolderPath, Row)| {
-            row.stray.is_none()
+            row.local_change.is_none()
                 && row.kind().is_live()
                 && self.log.ledger.get(&path).is_none_or(|slot| {
                     match row.entry.judge(&slot.stored.entry) {
@@ -215,9 +215,9 @@ impl Replica {
             && folder
                 .index
                 .get(path)
-                .is_none_or(|row| row.stray.is_none() && !row.kind().has_content())
+                .is_none_or(|row| row.local_change.is_none() && !row.kind().has_content())
             && conflict_copy(folder, path, loser, &Kind::Directory)
-                .is_none_or(|copy| !folder.is_ignored(&copy, false))
+                .is_none_or(|copy| folder.keeps(&copy, false))
     }
 
     /// Sorts some of the unchecked paths into the queues. This goes on while the replica is offline.
@@ -313,13 +313,11 @@ impl Replica {
         mark(&mut comparison.disputed, path, step == Step::Ask);
         mark(&mut comparison.lost, path, step == Step::Lost);
         if folder.conditions.is_some_and(|known| known.filter.selection.is_partial()) {
-            let is_left = folder.is_ignored(path, false)
-                && self
-                    .log
-                    .ledger
-                    .get(path)
-                    .is_some_and(|slot| slot.stored.entry.kind.has_content());
-            comparison.receipt.note(path, is_left.then(|| folder.why_untaken(path)), folder.index);
+            let is_file = || {
+                self.log.ledger.get(path).is_some_and(|slot| slot.stored.entry.kind.has_content())
+            };
+            let why = Untaken::of(folder.state_of(path, false)).filter(|_| is_file());
+            comparison.receipt.note(path, why, folder.index);
         }
         if !is_behind {
             self.outgoing.forget_skipped(path);
@@ -329,7 +327,7 @@ impl Replica {
             && !comparison.copies.contains_key(path)
             && folder.wants.get(path).is_some_and(|want| want.holders.contains(&holder))
         {
-            self.errands.push(Errand::Withdraw(path.clone()));
+            self.actions.push(Action::Withdraw(path.clone()));
         }
         // Rules come first, then single edits, then the rest.
         let rank = |order: u8| if order == 0 || is_edit { order } else { order + 3 };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Acceptances, Errand, Purpose, Replica, Retry};
+use super::{Acceptances, Action, Purpose, Replica, Retry};
 use crate::folders::copies::SHORT_DIGEST;
 use crate::folders::event::Effect;
 use crate::folders::folder::{FolderView, Turn};
@@ -178,7 +178,7 @@ impl Replica {
                 FolderProblem::Replica(self.name_of(folder), ReplicaTrouble::Incident(incident)),
                 turn,
             );
-            self.errands.push(Errand::Save);
+            self.actions.push(Action::Save);
         }
     }
 
@@ -229,7 +229,7 @@ impl Replica {
             }
             self.follow_record(folder, record, at_ms);
         }
-        self.errands.extend((!early.is_empty()).then_some(Errand::Accept(early)));
+        self.actions.extend((!early.is_empty()).then_some(Action::Accept(early)));
         self.log.lacking = self.log.lacking.max(lacking);
         if self.log.position.replace(position).is_none_or(|old| old.base < position.base) {
             // A checkpoint with a gap may have repeated any of the earlier states.
@@ -246,7 +246,7 @@ impl Replica {
         }
         if position.head.next >= self.memo.seen.next && position.head != self.memo.seen {
             self.memo.seen = position.head;
-            self.errands.push(Errand::Save);
+            self.actions.push(Action::Save);
         }
         self.log.is_at_end = position.head.next >= summary.head.next;
         if !self.log.is_at_end {
@@ -286,7 +286,7 @@ impl Replica {
                 .insert(signer, Confirmation { digest: content.digest, number, at_ms });
             self.memo.heard_ms.insert(signer, at_ms);
             self.log.compared = None;
-            self.errands.push(Errand::Writer(signer));
+            self.actions.push(Action::Writer(signer));
         }
         // An old log may have files whose deletion this node has forgotten.
         let may_revive = folder.state.horizon_ns.is_some()
@@ -296,7 +296,7 @@ impl Replica {
         self.log.ledger.count_record();
         for (path, mut stored) in content.changes.into_vec() {
             let revives =
-                may_revive && folder.index.get(&path).is_none() && !folder.is_ignored(&path, false);
+                may_revive && folder.index.get(&path).is_none() && folder.keeps(&path, false);
             // It is early only if the clocks of the replica, the signer and this node all say so.
             let written_ms = at_ms.max(record.at_ms).max(stored.entry.version.latest());
             // A checkpoint repeats what has been there before.
@@ -334,12 +334,12 @@ impl Replica {
             let mut record = before;
             // What the member has said on a link since then counts more.
             if (last.digest ^ digest) & SHORT_DIGEST == 0 && last.at_ms >= record.last_contact_ms {
-                self.errands.push(Errand::Equal(*id));
+                self.actions.push(Action::Equal(*id));
                 record.backlog = Some(0);
                 record.changes = changes;
             }
-            self.errands.push(Errand::Heard(*id, record));
-            self.errands.extend((record != before).then_some(Errand::Save));
+            self.actions.push(Action::Heard(*id, record));
+            self.actions.extend((record != before).then_some(Action::Save));
         }
     }
 

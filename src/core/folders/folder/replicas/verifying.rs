@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Errand, Purpose, Replica};
+use super::{Action, Purpose, Replica};
 use crate::folders::entry::Content;
 use crate::folders::event::Answer;
 use crate::folders::folder::damage::MONTH_MS;
@@ -137,7 +137,7 @@ impl Replica {
             Done::Scrubbed(Some(next)) => {
                 audit.stage = Stage::Packs(next);
                 self.memo.scrubbing = Some(next);
-                self.errands.push(Errand::Save);
+                self.actions.push(Action::Save);
             }
             Done::Scrubbed(None) => {
                 audit.stage = Stage::Files("".into());
@@ -202,7 +202,7 @@ impl Replica {
                 memo.verified_ms = Some(turn.unix_ms);
             }
         }
-        self.errands.push(Errand::Save);
+        self.actions.push(Action::Save);
         report.log_repaired &= !self.log.is_damaged();
         match (command, self.obstacle(folder)) {
             (Some(job), None) => self.answer(job, Answer::Verified(report), turn),

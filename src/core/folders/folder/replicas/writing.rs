@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::paths::{LARGE_BYTES, Step};
-use super::{Confirmation, Errand, Purpose, Replica, Retry};
+use super::{Action, Confirmation, Purpose, Replica, Retry};
 use crate::folders::event::FileState;
 use crate::folders::folder::{FolderView, Turn};
 use crate::folders::index::FolderPath;
@@ -255,7 +255,7 @@ impl Replica {
                 Err(Skipped::NoRoom) => _ = outgoing.unfitting.insert(&path, &[]),
                 Err(Skipped::Unreadable) => {
                     outgoing.unreadable.insert(&path, &[]);
-                    self.errands.push(Errand::Look(path));
+                    self.actions.push(Action::Look(path));
                 }
             }
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::{Listing, Surroundings, Work};
 use crate::folders::entry::{Entry, Kind};
 use crate::folders::event::{Answer, Effect, Reader};
+use crate::folders::filter::PathState;
 use crate::folders::folder::replicas::Replicas;
 use crate::folders::folder::{FolderView, Turn};
 use crate::folders::frame::FolderFrame;
@@ -274,7 +275,7 @@ impl Job {
         }
         plan.items.retain(|path, version| {
             // The rules may have changed while the histories were read.
-            if folder.is_ignored(path, version.kind == Kind::Directory) {
+            if !folder.keeps(path, version.kind == Kind::Directory) {
                 report.failed(path, "it is ignored");
                 return false;
             }
@@ -379,7 +380,7 @@ fn report_absent(
     report: &mut RestoreReport,
 ) {
     const ABSENT: &str = "it has not arrived on this device";
-    for (path, why) in folder.wants.troubles().filter(|(path, _)| is_within(path, scope)) {
+    for (path, why) in folder.wants.errors().filter(|(path, _)| is_within(path, scope)) {
         let existed = folder.wants.get(path).is_some_and(|want| {
             want.entry.kind.has_content()
                 && want.entry.modified_ns / 1_000_000 <= at_ms.cast_signed()
@@ -400,7 +401,7 @@ fn is_barred(
     folder: &FolderView,
 ) -> bool {
     match restore {
-        Some(_) => folder.is_ignored(path, directory),
-        None => folder.is_ruled_out(path, directory),
+        Some(_) => !folder.keeps(path, directory),
+        None => folder.state_of(path, directory) == PathState::Ignored,
     }
 }

@@ -9,7 +9,7 @@ fn damaged() -> (Damages, Row) {
     let mut damages = Damages::default();
     let finding = damages.examine(&"a".into(), &row(file(1)), &file(2), Some(Damage::Certain));
     assert_eq!(finding, Finding::Damaged);
-    (damages, Row { stray: Some(Box::new(file(2))), ..row(file(1)) })
+    (damages, Row { local_change: Some(Box::new(file(2))), ..row(file(1)) })
 }
 
 #[test]

@@ -2,12 +2,19 @@
 
 mod alerts;
 mod damage;
+mod publisher;
 mod puller;
 mod replicas;
 mod restoring;
 
+use super::wants::Wants;
 use super::*;
 use crate::folders::entry::{Content, Kind};
+use crate::folders::filter::{Filter, Rules};
+use crate::folders::status::{Hold, HoldReason};
+
+/// Prepares a row of a table.
+type Setup = fn(&mut Bench);
 
 const ME: NodeId = NodeId([1; 32]);
 const KEY: FolderKey = FolderKey::Write([2; 32]);
@@ -66,6 +73,22 @@ impl Bench {
         Bench { folder, peers: Peers::new(), now: Time(0), numbers: 0, out: Vec::new() }
     }
 
+    /// `*.key` is ignored, `private` is excluded, and all but `kept` is on demand.
+    fn select(&mut self) {
+        let rules = Rules::parse(b"# keys\n*.key").unwrap().into();
+        let mut filter = Filter { rules, ..Filter::default() };
+        filter.selection.on_demand = true;
+        filter.selection.exclude("private");
+        filter.selection.include("kept");
+        self.folder.conditions =
+            Some(Arc::new(Conditions { filter: Arc::new(filter), ..Conditions::default() }));
+    }
+
+    fn distrust(&mut self, reason: HoldReason) {
+        let doubts = vec![Hold { path: String::new(), reason }];
+        self.folder.conditions = Some(Arc::new(Conditions { doubts, ..Conditions::default() }));
+    }
+
     fn wait(&mut self, seconds: u64) {
         self.now = self.now + Duration::from_secs(seconds);
     }
@@ -86,7 +109,7 @@ impl Bench {
         let mut turn = Turn {
             me: &ME,
             author: Author::new(&ME, 1),
-            label: &self.folder.label.clone(),
+            label: &self.folder.rights.label.clone(),
             unix_ms,
             now: self.now,
             peers: &self.peers,

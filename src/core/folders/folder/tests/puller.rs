@@ -1,8 +1,10 @@
 //! Tests of what becomes of a member's entries.
 
 use super::*;
-use crate::folders::filter::{Filter, Rules};
+use crate::folders::folder::puller::rules::{self, Offer, Response, Start};
+use crate::folders::folder::wants::Origin;
 use crate::folders::holder::Holder;
+use crate::folders::member::Untaken;
 
 #[test]
 fn a_device_is_partial_if_it_ignores_a_file_but_not_for_a_lock_of_git() {
@@ -14,8 +16,76 @@ fn a_device_is_partial_if_it_ignores_a_file_but_not_for_a_lock_of_git() {
         let member = Holder::Member(NodeId([3; 32]));
         bench.change(|folder, turn| folder.offered(&member, path, row(file(1)).entry, turn));
         assert_eq!(
-            (bench.folder.declines, bench.folder.wants.get(path).is_some()),
+            (bench.folder.puller.declines, bench.folder.puller.wants.get(path).is_some()),
             (is_partial, false)
         );
+    }
+}
+
+/// A third device's change of one of the bench's files.
+fn later(seen: Seen) -> Entry {
+    let entry = row(seen).entry;
+    Entry { version: entry.version.changed_by(Author::new(&NodeId([4; 32]), 1), START_MS), ..entry }
+}
+
+#[test]
+fn only_a_newer_entry_of_a_writer_or_an_invited_reader_is_wanted() {
+    let concurrent = |n| Entry {
+        version: Version::default().changed_by(Author::new(&NodeId([4; 32]), 1), START_MS),
+        ..row(file(n)).entry
+    };
+    let [writer, reader, invited] = [(true, false), (false, false), (false, true)];
+    let bench = Bench::new(2);
+    for (entry, (is_trusted, is_invited), response, cause) in [
+        (row(file(1)).entry, writer, Response::Nothing, Cause::Unchanged),
+        (concurrent(0), writer, Response::Nothing, Cause::Superseded),
+        (concurrent(5), writer, Response::Want, Cause::Conflict),
+        (later(file(5)), writer, Response::Want, Cause::Newer),
+        (later(Seen::deleted(0)), writer, Response::Want, Cause::DeletedElsewhere),
+        (later(file(5)), reader, Response::Refuse(Some(Untaken::Orphan)), Cause::ReadOnlySender),
+        (later(file(1)), invited, Response::Refuse(None), Cause::ReadOnlySender),
+        (later(file(5)), invited, Response::Want, Cause::Newer),
+        (later(Seen::deleted(0)), invited, Response::Resist, Cause::ReadOnlySender),
+    ] {
+        let folder = bench.folder.view();
+        let from = Holder::Member(NodeId([3; 32]));
+        let offer = Offer { path: "1", entry: &entry, from, is_trusted, is_invited };
+        assert_eq!(rules::respond(&folder, offer, folder.judge("1", &entry)), (response, cause));
+    }
+}
+
+#[test]
+fn a_want_begins_unless_a_rule_says_why_not() {
+    let overtaken: Setup =
+        |bench| bench.folder.index.set("1".into(), Row::new(later(file(5)), None));
+    let filled: Setup = |bench| bench.folder.index.set("d/a".into(), row(file(2)));
+    let edited: Setup = |bench| {
+        bench
+            .folder
+            .index
+            .set("1".into(), Row { local_change: Some(Box::new(file(0))), ..row(file(1)) });
+        bench.change(|folder, turn| folder.publisher.settle_again("1", &view!(folder), turn));
+    };
+    let table: &[(Setup, _, _, _)] = &[
+        (overtaken, "1", Start::Drop, Cause::Superseded),
+        (Bench::select, "a.key", Start::Drop, Cause::Ignored),
+        (Bench::select, "private", Start::Drop, Cause::Excluded),
+        (Bench::select, "other", Start::Drop, Cause::OnDemand),
+        (Bench::select, "kept/a", Start::Proceed, Cause::Applying),
+        (Bench::select, "1", Start::Proceed, Cause::Applying),
+        (Bench::select, "1/a", Start::BelowFile("1".into()), Cause::BelowFile),
+        (|bench| bench.distrust(HoldReason::Unmounted), "1/a", Start::Fail, Cause::Unmounted),
+        (edited, "1", Start::Wait, Cause::Settling),
+        (filled, "d", Start::AtDirectory, Cause::AtDirectory),
+    ];
+    for (setup, path, start, cause) in table.iter().cloned() {
+        let mut bench = Bench::new(2);
+        setup(&mut bench);
+        bench.folder.puller.wants.insert(path.into(), later(file(5)), Vec::new(), Origin::Remote);
+        let decided = bench.change(|folder, turn| {
+            let want = folder.puller.wants.get(path).unwrap();
+            folder.puller.start((path, want), false, &folder.publisher, &folder.view(), turn)
+        });
+        assert_eq!(decided, (start, cause), "{path}");
     }
 }

@@ -1,7 +1,7 @@
 //! Tests of [`Replicas`].
 
 use super::*;
-use crate::folders::folder::replicas::Errand;
+use crate::folders::folder::replicas::Action;
 use crate::folders::peer::Peer;
 use crate::folders::replica::job::Task;
 use crate::folders::replica::protocol::ReplicaError;
@@ -23,7 +23,7 @@ fn access(recovery: u8) -> Arc<Access> {
 
 fn listed() -> (Bench, Replicas) {
     let (mut bench, mut replicas) = (Bench::new(1), Replicas::default());
-    bench.folder.access = access(3);
+    bench.folder.rights.access = access(3);
     replicas.add_listed(&bench.folder.view(), START_MS);
     (bench, replicas)
 }
@@ -43,11 +43,11 @@ fn read(bench: &mut Bench, replicas: &mut Replicas) -> Option<u64> {
     })
 }
 
-fn fail_to_read(bench: &mut Bench, replicas: &mut Replicas, error: ReplicaError) -> Vec<Errand> {
+fn fail_to_read(bench: &mut Bench, replicas: &mut Replicas, error: ReplicaError) -> Vec<Action> {
     let job = read(bench, replicas).unwrap();
     let replica = replicas.get_mut(&NAS).unwrap();
     bench.turn(|folder, turn| replica.job_ended(job, Err(error), folder, turn));
-    replica.take_errands()
+    replica.take_actions()
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn a_failed_read_is_repeated_after_a_pause() {
 #[test]
 fn a_rollback_is_saved_and_reported_until_it_is_dismissed() {
     let (mut bench, mut replicas) = listed();
-    assert_eq!(fail_to_read(&mut bench, &mut replicas, ReplicaError::RolledBack), [Errand::Save]);
+    assert_eq!(fail_to_read(&mut bench, &mut replicas, ReplicaError::RolledBack), [Action::Save]);
     let folder = &bench.folder.view();
     let troubles = |all: &Replicas| all.statuses(folder, 0).remove(0).replica.unwrap().troubles;
     assert_eq!(troubles(&replicas), [ReplicaTrouble::Incident(Incident::RolledBack)]);
@@ -83,7 +83,7 @@ fn a_rollback_is_saved_and_reported_until_it_is_dismissed() {
 fn a_new_recovery_code_outdates_a_replica() {
     let (mut bench, replicas) = listed();
     assert_eq!(replicas.outdated(&bench.folder.view()), []);
-    bench.folder.access = access(4);
+    bench.folder.rights.access = access(4);
     assert_eq!(replicas.outdated(&bench.folder.view()), [NAS]);
 }
 

@@ -158,7 +158,7 @@ impl World {
         let is_own = |path: &str| {
             self.all().any(|any| self.machines[any].store.is_left_out(path))
                 || machine.receive_only
-                    && store.db.rows.get(path).is_some_and(|row| row.stray.is_some())
+                    && store.db.rows.get(path).is_some_and(|row| row.local_change.is_some())
         };
         let is_blocked = |path: &str| {
             let mut paths = store.tree.nodes.keys();
@@ -218,12 +218,15 @@ impl World {
         let others = if self.setup.apart { 0 } else { self.machines.len() - 1 };
         assert_eq!(status.with.len(), others + self.replicas.len(), "member {i} misses a member");
         assert!(machine.jobs.is_empty(), "member {i} has not answered {:?}", machine.jobs);
-        assert!(machine.errands.is_empty(), "member {i} has not ended {:?}", machine.errands);
+        assert!(machine.requests.is_empty(), "member {i} has not ended {:?}", machine.requests);
         assert!(machine.store.partials.is_empty(), "member {i} keeps {:?}", machine.store.partials);
         let doubts = machine.store.db.anchors.doubts();
         assert!(doubts.is_empty(), "member {i} still doubts {doubts:?}");
-        let strays = self.index(i).expect("the folder is open").strays();
-        assert!(machine.receive_only || strays.is_empty(), "member {i} keeps back {strays:?}");
+        let local_changes = self.index(i).expect("the folder is open").local_changes();
+        assert!(
+            machine.receive_only || local_changes.is_empty(),
+            "member {i} keeps back {local_changes:?}"
+        );
     }
 
     /// Two members have the same entries, apart from what they ignore, and know it. False if they differ for a known

@@ -108,7 +108,7 @@ impl World {
         let machine = &self.machines[i];
         let index = machine.core.as_ref().and_then(|core| core.index(&KEY.id()));
         let Some(index) = index.filter(|_| !machine.jobs.is_empty()) else { return Vec::new() };
-        index.strays().iter().filter_map(|path| index.get(path)).collect()
+        index.local_changes().iter().filter_map(|path| index.get(path)).collect()
     }
 
     /// The disk is about to save a row.

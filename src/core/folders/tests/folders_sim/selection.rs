@@ -2,7 +2,7 @@
 
 use kith_folders::folders::browsing::listing::{Coverage, ListQuery};
 use kith_folders::folders::browsing::{
-    DiskResult, DiskTask, Errand, Outcome, Question, Reply, Silence,
+    DiskResult, DiskTask, Outcome, Question, Reply, Request, Silence,
 };
 use kith_folders::folders::entry::Kind;
 use kith_folders::folders::event::{Command, Event};
@@ -44,14 +44,14 @@ impl World {
     pub fn free(&mut self, i: usize, path: &str) -> u64 {
         self.exclude(i, path);
         self.report_conditions(i);
-        self.browse(i, Errand::Free(path.into()))
+        self.browse(i, Request::Free(path.into()))
     }
 
-    pub fn browse(&mut self, i: usize, errand: Errand) -> u64 {
+    pub fn browse(&mut self, i: usize, request: Request) -> u64 {
         let job = self.ledger.next();
         if self.machines[i].core.is_some() {
-            self.machines[i].errands.insert(job, errand.clone());
-            self.tell(i, Event::Browse { folder: KEY.id(), job, errand });
+            self.machines[i].requests.insert(job, request.clone());
+            self.tell(i, Event::Browse { folder: KEY.id(), job, request });
         }
         job
     }
@@ -61,7 +61,7 @@ impl World {
         match self.rng.below(8) {
             0 => self.exclude(i, path),
             1..4 => self.include(i, path),
-            4 => _ = self.browse(i, Errand::List(ListQuery { limit: 9, ..ListQuery::default() })),
+            4 => _ = self.browse(i, Request::List(ListQuery { limit: 9, ..ListQuery::default() })),
             5 => _ = self.free(i, path),
             // Each of them would count on the others.
             _ => self.all().for_each(|i| {
@@ -79,8 +79,8 @@ impl World {
     }
 
     pub fn is_freeing(&self, i: usize, path: &str) -> bool {
-        let mut errands = self.machines[i].errands.values();
-        errands.any(|errand| matches!(errand, Errand::Free(top) if is_within(path, top)))
+        let mut requests = self.machines[i].requests.values();
+        requests.any(|request| matches!(request, Request::Free(top) if is_within(path, top)))
     }
 
     /// Does a task on the disk. A file goes only while another member has it, unless a person or an
@@ -211,7 +211,7 @@ fn a_member_that_is_away_or_too_old_is_named_at_once_and_confirms_nothing() {
         let silent =
             [(id_of(1), Silence::Offline { keeps_all: true }), (id_of(2), Silence::Older)].into();
         let freed = world.free(0, "d");
-        let listed = world.browse(0, Errand::List(ListQuery::default()));
+        let listed = world.browse(0, Request::List(ListQuery::default()));
         let Ok(Outcome::Freed(report)) = &world.outcomes[&freed] else { panic!("no report") };
         assert!(report.files == 0 && report.stopped.is_some() && report.silent == silent);
         assert_eq!(world.outcomes[&listed], Ok(Outcome::Pages(Vec::new(), silent)));
@@ -232,7 +232,7 @@ fn a_listing_during_the_first_scan_is_whole_or_says_that_it_is_not() {
         world.stormy = true;
         world.boot(0);
         for _ in 0..100 {
-            world.browse(1, Errand::List(ListQuery::default()));
+            world.browse(1, Request::List(ListQuery::default()));
             world.run_for(SECOND / 10);
         }
         for outcome in world.outcomes.values() {

@@ -129,8 +129,9 @@ impl World {
         // A revert cannot bring back what no member has. The status says so, and the person accepts the loss.
         for i in self.all() {
             let status = self.status(i).expect("the folder is open");
-            let strays = self.index(i).expect("the folder is open").strays();
-            let unrevertable = status.troubles.iter().any(|(path, _)| strays.contains(&**path));
+            let local_changes = self.index(i).expect("the folder is open").local_changes();
+            let unrevertable =
+                status.troubles.iter().any(|(path, _)| local_changes.contains(&**path));
             if !status.receive_only && (unrevertable || !status.holds.is_empty()) {
                 self.command(i, Command::Confirm);
             }

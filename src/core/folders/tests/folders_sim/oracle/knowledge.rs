@@ -107,7 +107,7 @@ impl World {
     pub(super) fn survey(&mut self, i: usize) {
         self.survey_replicas();
         let rows = self.index(i).into_iter().flat_map(|index| index.iter());
-        let rows = rows.filter(|(_, row)| row.stray.is_none() && row.kind().has_content());
+        let rows = rows.filter(|(_, row)| row.local_change.is_none() && row.kind().has_content());
         let files = Vec::from_iter(rows.map(|(path, row)| File::new(&path, row.kind())));
         let heard_ms = self.true_ms();
         let Some(knowledge) = &mut self.knowledge else { return };

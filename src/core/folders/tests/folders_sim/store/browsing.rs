@@ -2,7 +2,7 @@
 
 use kith_folders::folders::browsing::listing::Lister;
 use kith_folders::folders::browsing::{
-    Candidate, DiskResult, DiskTask, Held, Kept, Stock, WhyKept,
+    Candidate, DiskResult, DiskTask, Held, Inventory, Kept, WhyKept,
 };
 use kith_folders::folders::filter::is_rules_file;
 use kith_folders::folders::index::{FolderPath, is_within};
@@ -21,7 +21,8 @@ impl Store {
                 let mut lister = Lister::new(query);
                 for (path, row) in &self.db.rows {
                     let kind = &row.entry.kind;
-                    if kind.is_live() && row.stray.is_none() && !filter.ignores(path, false) {
+                    if kind.is_live() && row.local_change.is_none() && !filter.ignores(path, false)
+                    {
                         lister.add(path, kind.into(), kind.bytes(), row.entry.modified_ns);
                     }
                 }
@@ -37,7 +38,9 @@ impl Store {
                 })))
             }
             DiskTask::Untag(..) => DiskResult::Untag,
-            DiskTask::Stock { path, after, .. } => DiskResult::Stock(self.stock(path, after)),
+            DiskTask::Inventory { path, after, .. } => {
+                DiskResult::Inventory(self.inventory(path, after))
+            }
             DiskTask::Remove(files) => {
                 DiskResult::Remove(Vec::from_iter(files.iter().map(|file| {
                     let path = &*file.path;
@@ -62,9 +65,9 @@ impl Store {
         }
     }
 
-    fn stock(&self, top: &str, after: &FolderPath) -> Stock {
+    fn inventory(&self, top: &str, after: &FolderPath) -> Inventory {
         let filter = self.filter();
-        let mut stock = Stock::default();
+        let mut inventory = Inventory::default();
         let parked = self.db.parked.iter().filter(|(path, entry)| {
             *path > after
                 && is_within(path, top)
@@ -72,17 +75,17 @@ impl Store {
                 && !is_rules_file(path)
         });
         for (path, entry) in parked.take(BATCH) {
-            stock.next = Some(path.clone());
+            inventory.next = Some(path.clone());
             let is_free = filter.selection.excludes(path) && !filter.rules_out(path, false);
             match self.tree.nodes.get(&**path).filter(|_| is_free) {
                 Some(node) if node.seen.kind.is_like(&entry.kind) => {
                     let (path, kind) = (path.clone(), entry.kind.clone());
-                    stock.candidates.push(Candidate { path, kind, stamp: node.stamp });
+                    inventory.candidates.push(Candidate { path, kind, stamp: node.stamp });
                 }
-                Some(node) => stock.kept.add(path, node.seen.kind.bytes(), WhyKept::Changed),
+                Some(node) => inventory.kept.add(path, node.seen.kind.bytes(), WhyKept::Changed),
                 None => {}
             }
         }
-        stock
+        inventory
     }
 }

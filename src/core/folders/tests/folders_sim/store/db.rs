@@ -113,7 +113,7 @@ impl Db {
                 let until_ms = (at_ms..).find(is_free).expect("a free key");
                 let by = old.entry.by.clone();
                 let record = Record { seen: old.seen(), by, since_ms, until_ms, fate };
-                let past = Past { record, published: old.stray.is_none(), stored };
+                let past = Past { record, published: old.local_change.is_none(), stored };
                 self.history.insert((path.clone(), until_ms), past);
             }
         }

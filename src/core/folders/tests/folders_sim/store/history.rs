@@ -19,7 +19,7 @@ impl Store {
         let records: Vec<(&FolderPath, Record)> = match cursor {
             Cursor::Current(after) => {
                 let rows = self.db.rows.iter().filter(|(path, row)| {
-                    ***path > **after && row.kind().is_live() && (all || row.stray.is_none())
+                    ***path > **after && row.kind().is_live() && (all || row.local_change.is_none())
                 });
                 rows.map(|(path, row)| {
                     let record = Record {

@@ -69,7 +69,7 @@ impl World {
         let waiting = rows.filter(|(path, row)| machine.store.db.rows.get(path) != Some(row));
         let mut unsaved: Vec<_> = waiting.map(|(_, row)| row.entry).collect();
         machine.jobs.clear();
-        machine.errands.clear();
+        machine.requests.clear();
         machine.replica_jobs.clear();
         machine.heard_at.clear();
         unsaved.extend(machine.store.crash(lost));
@@ -254,10 +254,10 @@ impl World {
                 self.answers.insert(job, answer);
             }
             Effect::Browsed { job, outcome } => {
-                assert!(machine.errands.remove(&job).is_some(), "errand {job} has ended twice");
+                assert!(machine.requests.remove(&job).is_some(), "request {job} has ended twice");
                 self.outcomes.insert(job, outcome);
             }
-            Effect::Warn { .. } => {}
+            Effect::Warn { .. } | Effect::Decided { .. } => {}
             effect => self.enqueue(i, Task::Disk(effect)),
         }
     }

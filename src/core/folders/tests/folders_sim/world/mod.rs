@@ -8,7 +8,7 @@ mod replicas;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
-use kith_folders::folders::browsing::{BrowseError, Errand, Outcome};
+use kith_folders::folders::browsing::{BrowseError, Outcome, Request};
 use kith_folders::folders::entry::Kind;
 use kith_folders::folders::event::{Answer, Command, Effect, Event};
 use kith_folders::folders::filter::Filter;
@@ -156,8 +156,8 @@ pub struct Machine {
     pub backup: Option<Backup>,
     /// The commands that are not answered yet.
     pub jobs: BTreeMap<u64, Command>,
-    /// The same for errands.
-    pub errands: BTreeMap<u64, Errand>,
+    /// The same for requests.
+    pub requests: BTreeMap<u64, Request>,
     /// The files that restores have written outside the folder.
     pub exported: BTreeMap<String, Kind>,
     /// The filter that the core knows, and its epoch.

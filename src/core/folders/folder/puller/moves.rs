@@ -7,11 +7,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use super::wants::{Origin, Stage, Want};
-use super::{Folder, Turn};
+use super::Puller;
 use crate::folders::entry::{Content, Entry};
 use crate::folders::filter::is_rules_file;
-use crate::folders::index::FolderPath;
+use crate::folders::folder::wants::{Origin, Stage, Want};
+use crate::folders::index::{FolderPath, Index};
 use crate::mesh::Time;
 
 /// After a large message, its sender's report of further entries is awaited for this long.
@@ -23,7 +23,7 @@ const STAYING_MAX: usize = 256;
 
 /// The wanted deletions that may be moves. It holds only paths of wants, and is emptied when the wait ends.
 #[derive(Debug, Default)]
-pub(super) struct Moves {
+pub(in crate::folders::folder) struct Moves {
     /// Files that are to be deleted, by fingerprint and date.
     departing: BTreeMap<(u64, i64), VecDeque<FolderPath>>,
     /// Old and new paths.
@@ -61,9 +61,9 @@ impl Moves {
     }
 }
 
-impl Folder {
+impl Puller {
     /// Notes a member's entry before it can replace the want of its path.
-    pub(super) fn note_edited_move(&mut self, path: &FolderPath, entry: &Entry) {
+    pub fn note_edited_move(&mut self, path: &FolderPath, entry: &Entry, index: &Index) {
         let moves = &mut self.moves;
         if let Some(content) = entry.kind.content() {
             if let Some(from) = moves.edited.remove(&content).filter(|from| from != path)
@@ -75,7 +75,7 @@ impl Folder {
             && !is_rules_file(path)
             && let Some(edit) = self.wants.get(path).and_then(|want| want.entry.kind.content())
         {
-            let here = self.index.get(path).filter(|row| row.kind().content().is_some());
+            let here = index.get(path).filter(|row| row.kind().content().is_some());
             // The file may be renamed for the second time.
             let first = moves.staying.iter().find(|(_, to)| *to == path).map(|(from, _)| from);
             moves.edited.extend(here.map(|_| path).or(first).map(|from| (edit, from.clone())));
@@ -83,20 +83,20 @@ impl Folder {
     }
 
     /// Whether the deletion of a file must wait, because its new path is not there yet.
-    pub(super) fn awaits_new_path(&self, from: &str) -> bool {
+    pub fn awaits_new_path(&self, from: &str, index: &Index) -> bool {
         let is_deletion = |want: &Want| want.origin == Origin::Remote && !want.entry.kind.is_live();
         self.moves.staying.get(from).is_some_and(|to| {
             self.wants.get(from).is_some_and(is_deletion)
                 && self.wants.get(to).is_some_and(|want| want.entry.kind.content().is_some())
-                && self.index.file_above(to).is_none()
-                && !self.index.has_below(to)
+                && index.file_above(to).is_none()
+                && !index.has_below(to)
                 && !differ_in_case(from, to)
         })
     }
 
     /// Lets the deletions begin whose new paths are there, or are not wanted any more.
-    fn end_stays(&mut self) {
-        let ended = self.moves.staying.keys().filter(|from| !self.awaits_new_path(from));
+    pub fn end_stays(&mut self, index: &Index) {
+        let ended = self.moves.staying.keys().filter(|from| !self.awaits_new_path(from, index));
         for from in Vec::from_iter(ended.cloned()) {
             self.moves.staying.remove(&from);
             self.wants.unblock_around(&from);
@@ -105,10 +105,11 @@ impl Folder {
 
     /// Notes a new want of a member's entry. Deletions come before the files that they may be paired with.
     /// Returns the old path, if this is the new one of a move.
-    pub(super) fn note_move(
+    pub fn note_move(
         &mut self,
         path: &FolderPath,
         entry: &Entry,
+        index: &Index,
         now: Time,
     ) -> Option<FolderPath> {
         if is_rules_file(path) {
@@ -116,7 +117,7 @@ impl Folder {
         }
         let moves = &mut self.moves;
         if !entry.kind.is_live() {
-            if let Some(old) = self.index.get(path).filter(|row| row.kind().content().is_some()) {
+            if let Some(old) = index.get(path).filter(|row| row.kind().content().is_some()) {
                 moves.departing.entry(key(&old.entry)).or_default().push_back(path.clone());
                 moves.latest.get_or_insert(now + WAIT_MAX);
             }
@@ -146,25 +147,8 @@ impl Folder {
         Some(from)
     }
 
-    /// Gives up the pinned moves that their author has undone, or whose file it has deleted.
-    pub(super) fn end_outdated_moves(&mut self, turn: &Turn) {
-        for (from, to) in self.moves.pinned.clone() {
-            let is_outdated =
-                self.wants.is_overtaken(&from, true) || self.wants.is_overtaken(&to, false);
-            if is_outdated && !self.wants.is_applying(&from) && !self.wants.is_applying(&to) {
-                self.give_up_move(&from, &to, turn);
-            }
-        }
-    }
-
-    /// Ends a pinned move, and reads what its program has written meanwhile.
-    fn give_up_move(&mut self, from: &FolderPath, to: &FolderPath, turn: &Turn) {
-        self.pin_move(from, to, false);
-        [from, to].into_iter().for_each(|path| self.demand(path, turn));
-    }
-
     /// Keeps both halves of a move together until a program has closed the file, or ends that.
-    pub(super) fn pin_move(&mut self, from: &FolderPath, to: &FolderPath, pinned: bool) {
+    pub fn pin_move(&mut self, from: &FolderPath, to: &FolderPath, pinned: bool) {
         for path in [from, to] {
             self.wants.get_mut(path).into_iter().for_each(|want| want.pinned = pinned);
         }
@@ -175,52 +159,16 @@ impl Folder {
         }
     }
 
-    /// Tries the pinned moves again whose wait is over.
-    pub(super) fn retry_pinned_moves(&mut self, turn: &mut Turn) {
-        for (from, to) in self.moves.pinned.clone() {
-            let halves = [&from, &to].map(|path| self.wants.get(path).map(|want| &want.stage));
-            match halves {
-                [Some(Stage::Applying { .. }), _]
-                | [_, Some(Stage::Applying { .. })]
-                | [Some(Stage::Waiting { .. }), Some(Stage::Waiting { .. })] => continue,
-                [
-                    Some(Stage::Ready | Stage::Waiting { .. }),
-                    Some(Stage::Ready | Stage::Waiting { .. }),
-                ] => {
-                    [&from, &to]
-                        .into_iter()
-                        .for_each(|path| self.wants.set_stage(path, Stage::Ready));
-                    self.begin_move(&from, &to, turn);
-                }
-                _ => {}
-            }
-            if !self.wants.is_applying(&to) {
-                self.give_up_move(&from, &to, turn);
-            }
-        }
+    /// The old and the new path of the next move that may begin.
+    pub fn next_move(&mut self) -> Option<(FolderPath, FolderPath)> {
+        self.wants.has_room_for_move().then(|| self.moves.pairs.pop_front())?
     }
 
-    fn begin_move(&mut self, from: &FolderPath, to: &FolderPath, turn: &mut Turn) {
-        if self.is_move(from, to) {
-            self.begin(from, None, turn);
-            if self.wants.is_applying(from) {
-                self.begin(to, Some(from.clone()), turn);
-            }
-        }
-    }
-
-    /// Begins the recognised moves. Returns whether other deletions and files must wait, because they may be moves, too.
-    pub(super) fn begin_moves(&mut self, turn: &mut Turn) -> bool {
-        self.end_stays();
-        while self.wants.has_room_for_move()
-            && let Some((from, to)) = self.moves.pairs.pop_front()
-        {
-            self.begin_move(&from, &to, turn);
-        }
+    /// Whether other deletions and files must wait, because they may be moves, too.
+    pub fn awaits_moves(&mut self, are_announced: bool, now: Time) -> bool {
         let moves = &mut self.moves;
-        let more_come = turn.now < moves.earliest
-            || self.members.values().any(|member| member.progress.is_some_and(|p| p.unsent > 0));
-        if moves.departing.is_empty() || !more_come || moves.latest <= Some(turn.now) {
+        let more_come = now < moves.earliest || are_announced;
+        if moves.departing.is_empty() || !more_come || moves.latest <= Some(now) {
             moves.departing.clear();
             moves.edited.clear();
             moves.latest = None;
@@ -229,19 +177,19 @@ impl Folder {
     }
 
     /// Whether both wants are still as they were paired, and nothing is in the way of the new path.
-    fn is_move(&self, from: &str, to: &str) -> bool {
+    pub fn is_move(&self, from: &str, to: &str, index: &Index) -> bool {
         let is_ready =
             |want: &&Want| want.origin == Origin::Remote && matches!(want.stage, Stage::Ready);
         let ready = |path| self.wants.get(path).filter(is_ready).map(|want| &want.entry);
-        let (Some(deletion), Some(new), Some(old)) = (ready(from), ready(to), self.index.get(from))
+        let (Some(deletion), Some(new), Some(old)) = (ready(from), ready(to), index.get(from))
         else {
             return false;
         };
         !deletion.kind.is_live()
-            && old.stray.is_none()
+            && old.local_change.is_none()
             && old.seen().is_as(new)
-            && self.index.get(to).is_none_or(|row| row.is_tombstone())
-            && self.index.file_above(to).is_none()
-            && !self.index.has_below(to)
+            && index.get(to).is_none_or(|row| row.is_tombstone())
+            && index.file_above(to).is_none()
+            && !index.has_below(to)
     }
 }

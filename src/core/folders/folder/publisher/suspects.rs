@@ -1,11 +1,11 @@
-//! Paths that a scan could not read while their directory was newly in doubt. They stay suspect until they are read.
+//! Paths that a scan could not read while their directory was newly unverified. They stay suspect until they are read.
 
 use std::collections::BTreeSet;
 
 use crate::folders::index::{FolderPath, above};
 
 #[derive(Debug, Default)]
-pub(super) struct Suspects {
+pub(in crate::folders::folder) struct Suspects {
     /// Files that are large or being written.
     put_off: BTreeSet<FolderPath>,
     /// Files and directories that gave an error.
@@ -14,7 +14,7 @@ pub(super) struct Suspects {
 
 /// What a scan has left unread.
 #[derive(Debug)]
-pub(super) struct Unread {
+pub(in crate::folders::folder) struct Unread {
     pub put_off: Vec<FolderPath>,
     pub unreadable: BTreeSet<FolderPath>,
     /// Whether the scan covered the whole folder.

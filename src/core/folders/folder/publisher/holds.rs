@@ -1,0 +1,82 @@
+//! Which local changes wait for the user.
+
+use crate::folders::cause::Cause;
+use crate::folders::folder::FolderView;
+use crate::folders::folder::wants::Origin;
+use crate::folders::index::{FolderPath, is_within};
+use crate::folders::status::{Hold, HoldReason, PATHS_SHOWN};
+
+impl<'a> FolderView<'a> {
+    /// Whether an unpublished change depends on a doubt.
+    pub fn has_unverified_changes(&self) -> bool {
+        !self.receive_only
+            && self.unverified().any(|hold| self.has_local_changes_within(&hold.path))
+    }
+
+    pub fn has_local_changes_within(&self, directory: &str) -> bool {
+        let local_changes = self.index.local_changes();
+        let prefix = FolderPath::from(if directory.is_empty() {
+            String::new()
+        } else {
+            format!("{directory}/")
+        });
+        local_changes.contains(directory)
+            || local_changes.range(prefix..).next().is_some_and(|path| is_within(path, directory))
+    }
+
+    pub fn unverified(&self) -> impl Iterator<Item = &'a Hold> + use<'a> {
+        self.conditions.into_iter().flat_map(|conditions| &conditions.doubts)
+    }
+
+    /// Whether what is at a path is no evidence of a deliberate change.
+    pub fn is_unverified(&self, path: &str) -> bool {
+        self.unverified().any(|hold| is_within(path, &hold.path))
+    }
+
+    /// Whether an unpublished change at this path waits for the user.
+    pub fn is_held(&self, path: &str) -> bool {
+        self.why_held(path).is_some()
+    }
+
+    /// The most specific cause comes first, because it has its own remedy.
+    pub fn why_held(&self, path: &str) -> Option<Cause> {
+        if self.damage.has(path) {
+            Some(Cause::Damaged)
+        } else if self.receive_only {
+            Some(Cause::ReceiveOnly)
+        } else if self.is_unverified(path) {
+            Some(Cause::Unverified)
+        } else {
+            self.state.awaiting_confirmation.then_some(Cause::MassChange)
+        }
+    }
+
+    /// Whether the file system of a path is missing.
+    pub fn is_unmounted(&self, path: &str) -> bool {
+        self.unverified()
+            .any(|one| one.reason == HoldReason::Unmounted && is_within(path, &one.path))
+    }
+
+    pub fn is_reverting(&self, path: &str) -> bool {
+        self.wants.get(path).is_some_and(|want| want.origin == Origin::Revert)
+    }
+
+    /// Why local changes wait for the user.
+    pub fn holds(&self) -> Vec<Hold> {
+        // If nobody delivers what a revert asks for, the user must decide again.
+        let open = self.index.local_changes().len() > self.wants.reverting()
+            || self.wants.errors().take(PATHS_SHOWN).any(|(path, _)| self.is_reverting(path));
+        let undecided = !self.receive_only && open;
+        let holding = |hold: &&Hold| {
+            hold.reason == HoldReason::Unmounted
+                || undecided && self.has_local_changes_within(&hold.path)
+        };
+        let mass = Hold { path: String::new(), reason: HoldReason::MassChange };
+        self.unverified()
+            .filter(holding)
+            .cloned()
+            .chain((undecided && self.state.awaiting_confirmation).then_some(mass))
+            .chain(self.damage.holds())
+            .collect()
+    }
+}

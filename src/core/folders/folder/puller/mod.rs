@@ -1,0 +1,118 @@
+//! The changes of other members that are on their way to this disk. `rules` decides about them.
+
+mod moves;
+pub(super) mod rules;
+
+use self::moves::Moves;
+use super::Turn;
+use super::wants::{SMALL_BYTES, Stage, Want, Wants};
+use crate::folders::FolderId;
+use crate::folders::entry::Content;
+use crate::folders::event::FilePart;
+use crate::folders::holder::Holder;
+use crate::folders::index::{FolderPath, Index};
+use crate::folders::requests::Manner;
+
+/// Why a part did not arrive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::folders) enum Miss {
+    /// The peer is busy. It is asked again.
+    Busy,
+    /// The peer has refused a bundle. The cause may be another file, so it is asked again for this one alone.
+    Bundle,
+    /// The peer does not have the part, sent a wrong one, or did not answer in time.
+    Lacks,
+}
+
+/// The wanted changes of a folder.
+#[derive(Debug, Default)]
+pub(in crate::folders) struct Puller {
+    pub(super) wants: Wants,
+    pub(super) moves: Moves,
+    /// Whether a member has a file that the present rules leave out.
+    pub(super) declines: bool,
+    /// Whether entries were dropped because there were too many wants.
+    pub(super) overrun: bool,
+}
+
+impl Puller {
+    /// Lets the want of an entry that came almost alone go ahead of a large transfer. New large files do not.
+    pub(super) fn expedite(&mut self, path: &str, index: &Index) {
+        let is_small = self.wants.get(path).is_some_and(|w| w.entry.kind.bytes() <= SMALL_BYTES);
+        if is_small || index.get(path).is_some_and(|row| row.kind().has_content()) {
+            self.wants.mark_fresh(path);
+        }
+    }
+
+    /// The want of a path, if it is waiting for this content.
+    pub(super) fn fetching(&mut self, path: &str, content: Content) -> Option<&mut Want> {
+        let want =
+            self.wants.get_mut(path).filter(|want| want.entry.kind.content() == Some(content))?;
+        matches!(want.stage, Stage::Preparing | Stage::Fetching { .. }).then_some(want)
+    }
+
+    /// Whether a want only queues behind requests that time out. It must then leave its place to other files.
+    pub(super) fn is_starved(&self, folder: FolderId, path: &str, turn: &Turn) -> bool {
+        self.wants.get(path).is_some_and(|want| {
+            matches!(want.stage, Stage::Fetching { open: 0, .. })
+                && !turn.requests.is_full(folder, turn.now, self.wants.manner(path))
+                && turn.requests.are_silent(want.sources())
+        })
+    }
+
+    /// Requests parts of one file. Returns whether all are requested now.
+    pub(super) fn request_parts(
+        &mut self,
+        folder: FolderId,
+        path: &FolderPath,
+        turn: &mut Turn,
+    ) -> bool {
+        let Some(Want {
+            entry,
+            holders,
+            lacking,
+            stage: Stage::Fetching { missing, open, manner },
+            ..
+        }) = self.wants.get_mut(path)
+        else {
+            return true;
+        };
+        let Some(content) = entry.kind.content() else { return true };
+        while !turn.requests.is_full(folder, turn.now, *manner)
+            && let Some(peer) = turn.requests.least_busy(&holders[*lacking..], turn.now, *manner)
+            && let Some(part) = missing.pop()
+        {
+            *open += 1;
+            let part = FilePart { folder, path: path.clone(), content, part };
+            turn.requests.add(turn.now, peer, part, *manner, turn.out);
+        }
+        missing.is_empty()
+    }
+
+    /// A piece of a delta transfer needs this part next.
+    pub fn needs(&mut self, next: &FilePart) {
+        self.request_again(next);
+    }
+
+    /// A part did not arrive, and must be requested again.
+    pub fn missed(&mut self, request: &FilePart, peer: &Holder, miss: Miss) {
+        let Some(want) = self.request_again(request) else { return };
+        match (miss, &mut want.stage) {
+            (Miss::Bundle, Stage::Fetching { manner: manner @ Manner::Bundled, .. }) => {
+                *manner = Manner::Alone;
+            }
+            (Miss::Lacks, _) => want.mark_lacking(peer),
+            _ => {}
+        }
+    }
+
+    /// Replaces an open part of a want with one that is requested next.
+    fn request_again(&mut self, next: &FilePart) -> Option<&mut Want> {
+        let want = self.fetching(&next.path, next.content)?;
+        let Stage::Fetching { missing, open, .. } = &mut want.stage else { return None };
+        *open = open.saturating_sub(1);
+        missing.push(next.part);
+        self.wants.reindex(&next.path);
+        self.wants.get_mut(&next.path)
+    }
+}
