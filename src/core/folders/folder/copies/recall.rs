@@ -23,7 +23,9 @@ pub(super) fn memo(
     let is_outdated = state.digest != index.digest();
     if memo.mark == 0 || memo.saved_with != (state.tracked_since_ms, state.changes) {
         memo = migrate(state, index, is_outdated);
-        memo.is_new = has_joined && memo.observations.is_empty();
+        // Version 0.2 saved an index, but no record of its members.
+        let is_unrecorded = state.tracked_since_ms == 0 && !index.is_empty();
+        memo.is_new = has_joined && memo.observations.is_empty() && !is_unrecorded;
         memo.dropped_at = mark;
         memo.published_ms = unix_ms;
         memo.has_brought_files = !index.is_empty();

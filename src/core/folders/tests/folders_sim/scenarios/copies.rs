@@ -98,6 +98,19 @@ fn a_wait_succeeds_while_a_synced_member_is_off_also_after_an_upgrade() {
 }
 
 #[test]
+fn a_folder_from_version_0_2_is_up_to_date_while_a_member_is_off() {
+    play(members(3), |world| {
+        for i in world.all() {
+            world.crash(i, 0);
+            world.machines[i].store.db.state = Default::default();
+        }
+        [0, 1].into_iter().for_each(|i| world.boot(i));
+        world.wait();
+        assert_eq!(world.row(0).unreceived(), []);
+    });
+}
+
+#[test]
 fn a_wider_selection_voids_the_evidence_and_a_narrower_one_does_not() {
     play(members(2), |world| {
         world.free(DESK, "d");
