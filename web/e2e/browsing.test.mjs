@@ -166,7 +166,39 @@ test("text, SVG and old versions are shown as text, and run nothing", world.page
   await inspect(visit, "compared");
 }));
 
-test("a directory is freed, and a holder that is gone is named", world.page({}, async (visit, t, five) => {
+test("a typed path is looked up, and a file's status says why it is not synced", world.page({}, async (visit, t, five) => {
+  const { page } = visit;
+  const excluded = async () => (await five.alice.json("folder", "list")).folders[0].excluded ?? [];
+  async function submit(action, typed, shown) {
+    await page.click("[data-folder] .opener");
+    await page.click(`[data-folder] ${action}`);
+    await page.fill("dialog [name=path]", typed);
+    await page.click("dialog [type=submit]");
+    await page.waitForSelector(`dialog ${shown}`);
+    await visit.shot(`typed-${typed.replaceAll(/\W/g, "")}`);
+    await page.keyboard.press("Escape");
+  }
+  for (const name of ["<b>.env", "caf\u00e9.env"]) writeFileSync(mine(five, name), name);
+  await five.alice.ask("folder", "wait", "photos");
+  await visit.tab("folders");
+  await submit(".versions", "cafe\u0301.env", 'li:has-text("Current version")');
+  await submit(".versions", "*.env", '.failure:has-text("2 paths match")');
+  await submit(".exclude", "*.key", '.failure:has-text("nothing was changed"):has-text(".kithignore")');
+  assert.deepEqual(await excluded(), []);
+  await submit(".exclude", "*.env", '.warning:has-text(".kithignore") ~ :text("<b>.env is excluded")');
+  await submit(".exclude", "2024/JUNE", '.warning:text-matches("june")');
+  assert.deepEqual((await excluded()).toSorted(), ["2024/JUNE", "<b>.env", "caf\u00e9.env"]);
+
+  await browse(visit, five);
+  const [answer] = await Promise.all([page.waitForResponse("**/folders/why?*"), entry(page, "<b>.env").locator(".explain").click()]);
+  const { state, text, remedy } = await answer.json();
+  assert.equal(state, "excluded");
+  await page.locator("dialog .result").filter({ hasText: text }).filter({ hasText: remedy }).waitFor();
+  await inspect(visit, "why");
+  assert.equal(await entry(page, "<b>.env").locator(".free").count(), 0);
+}));
+
+test("a directory and the folder are freed and still sync, and a holder that is gone is named", world.page({}, async (visit, t, five) => {
   const { page } = visit;
   await browse(visit, five, { dir: "2024" });
   await entry(page, "2024/june").locator(".free").click();
@@ -176,6 +208,20 @@ test("a directory is freed, and a holder that is gone is named", world.page({}, 
   await page.keyboard.press("Escape");
   await page.waitForSelector('[data-entry="2024/june"][data-here=none]');
   assert.deepEqual([existsSync(mine(five, "2024/june")), existsSync(theirs(five, "2024/june/hill.jpg"))], [false, true]);
+  mkdirSync(mine(five, "2024/june"));
+  writeFileSync(mine(five, "2024/june/later.txt"), "later");
+  await five.alice.ask("folder", "wait", "photos");
+  assert.ok(existsSync(theirs(five, "2024/june/later.txt")));
+
+  await page.click(".crumbs a");
+  await page.click("[data-folder] .opener");
+  await page.click("[data-folder] .free");
+  await page.click("dialog [name=yes]");
+  await page.waitForSelector('dialog :text("Kept 2 files (2 ignored or excluded)")');
+  await visit.shot("freed-folder");
+  await page.keyboard.press("Escape");
+  assert.deepEqual(["2024/notes.txt", "<b>.env"].map((path) => existsSync(mine(five, path))), [false, true]);
+  await browse(visit, five);
   await five.bob.kill();
   await page.waitForSelector('#browser .advice:has-text("bob is offline")');
 }));

@@ -42,6 +42,10 @@ test("a folder is added, joined through a letter, and a deleted file comes back 
   await until("it is back", () => existsSync(join(mine, "todo.txt")), SYNC_MS);
   assert.equal(readFileSync(join(mine, "todo.txt"), "utf8"), "buy milk\n");
   await visit.shot("folders");
+  await five.alice.ask("folder", "wait", "notes");
+  await five.alice.ask("folder", "free", join(mine, "todo.txt"));
+  await folder.locator('li:has-text("On demand: todo.txt") .include').click();
+  await until("it is kept again", () => existsSync(join(mine, "todo.txt")), SYNC_MS);
   await folder.locator(".opener").click();
   await folder.locator(".leave").click();
   await page.click("dialog [name=yes]");

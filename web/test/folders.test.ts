@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { localInput, memberLine, pathIn, restoreLine, revertLine, stateWords } from "../src/folders/words";
+import { excludedLines, freedLines, localInput, memberLine, pathIn, restoreLine, revertLine, stateWords } from "../src/folders/words";
 import type { Folder, MemberProgress } from "../src/shapes";
 import states from "./folder-states.json";
 
@@ -30,6 +30,18 @@ test("a revert names the edits that it discards, and says if there are more", ()
   expect(revertLine({ ...plan, count: 151 })).toBe("151 local changes, including the edits to thesis");
   expect(revertLine({ ...plan, count: 2, changes: plan.changes.slice(0, 1) })).toBe("2 local changes, including the edits to thesis and others");
   expect(revertLine({ ...plan, count: 1, changes: plan.changes.slice(1) })).toBe("1 local change");
+});
+
+test("an exclusion of many paths names refusals and only copies first", () => {
+  const done = { name: "n", path: "/n", count: 0, bytes: 0, copies: [bob] };
+  const safe = Array.from({ length: 50 }, () => ({ path: "/n/a", refused: null, done }));
+  const paths = [...safe, { path: "/n/b", refused: null, done: { ...done, copies: [] } }, { path: "/n/c", refused: "too many rules", done: null }];
+  expect(excludedLines("/n", { paths }).join("\n")).toMatch(/^Excluded 51 of 52 paths.\nc was not excluded: too many rules\nb is excluded. Keep.*\na is .* on bob/);
+});
+
+test("a free counts the files that stay because they are ignored", () => {
+  const freed = { files: 1, bytes: 9, single: [], kept: [], holders: [], kept_bytes: 0, kept_files: 3, left_out_files: 2, unasked: [], stopped: null };
+  expect(freedLines(freed)).toEqual(["Freed 9 B in 1 file.", "Kept 3 files (2 ignored or excluded):"]);
 });
 
 test("a preset time keeps its milliseconds", () => {

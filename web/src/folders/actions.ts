@@ -6,11 +6,11 @@ import { confirmed, type Field, formDialog, sheet, textIn } from "../dialog";
 import { h } from "../dom";
 import { failureOf } from "../failure";
 import { withReplicas } from "../replicas/load";
-import type { Excluded, Folder, FolderFix, FolderResult, FolderWaited, Reverted } from "../shapes";
+import type { Folder, FolderFix, FolderResult, FolderWaited, Reverted } from "../shapes";
 import { attempt, failed, said } from "../toast";
 import { count, size, visible } from "../words";
 import { openHistory } from "./load";
-import { pathIn, revertLine } from "./words";
+import { revertLine } from "./words";
 
 export type Action = (folder: Folder, changed: () => void) => unknown;
 
@@ -91,17 +91,6 @@ export const move: Action = (folder, changed) => {
     said(`${nameOf(folder)} is now in ${visible(done.path, 200)}`);
     changed();
   }, "move folder");
-};
-
-export const exclude: Action = (folder, changed) => {
-  const words = "The path is no longer synced on this device. Its local files stay. They may be the only copy.";
-  const fields = [{ name: "path", label: "File or directory in the folder", hint: "videos", required: true, max: 4096 }];
-  formDialog(`Exclude from ${nameOf(folder)}`, words, fields, "Exclude", async (data) => {
-    const { copies = [] } = await post<Excluded>("folders/exclude", { path: pathIn(folder.path, String(data.get("path"))) });
-    const members = copies.map(({ label }) => visible(label)).join(", ");
-    said(members ? `Excluded. Except for ignored ones, its files are also on ${members}.` : "Excluded. Keep its local files: no other device has confirmed a copy.");
-    changed();
-  }, "exclude path");
 };
 
 export const options: Action = (folder, changed) => {

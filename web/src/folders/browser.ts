@@ -10,7 +10,7 @@ import type { Folder, FolderListing, FolderVersions, ListedEntry as Entry } from
 import { attempt } from "../toast";
 import { count, size, time, visible } from "../words";
 import { download, readable } from "./content";
-import { freePath, openHistory, openPreview, openVersions } from "./load";
+import { explainPath, freePath, openHistory, openPreview, openVersions } from "./load";
 import { deletedFiles } from "./listing";
 import { Thumbnails } from "./thumbnails";
 import { placeWords, silentLine, unaskedLine } from "./words";
@@ -129,7 +129,7 @@ export class FileBrowser {
   /** Loads the list if it is out of date, one request at a time. */
   async #load(): Promise<void> {
     const place = this.#place;
-    const wanted = JSON.stringify([place, this.#folder?.changed_ms, this.#folder?.files, this.#folder?.excluded, this.#folder?.included, this.#folder?.members?.map(({ presence }) => presence)]);
+    const wanted = JSON.stringify([place, this.#folder?.changed_ms, this.#folder?.files, this.#folder?.excluded, this.#folder?.included, this.#folder?.freed, this.#folder?.members?.map(({ presence }) => presence)]);
     if (this.#busy || !place.folder || wanted === this.#loaded) return;
     this.#busy = true;
     this.#loaded = wanted;
@@ -204,7 +204,8 @@ export class FileBrowser {
       h("span", { class: "numbers" }, this.#facts(entry, grid !== "")),
       !grid && h("span", { class: "buttons" },
         mayChoose && sync !== "included" && button("Keep here", "small keep", () => attempt(post("folders/include", { path }), () => `${label} is synced from now on`).then(reload)),
-        mayChoose && entry.here_bytes > 0 && !!this.#folder?.members?.length && button("Free…", "small free", () => freePath(entry, reload)),
+        mayChoose && sync !== "excluded" && entry.here_bytes > 0 && !!this.#folder?.members?.length && button("Free…", "small free", () => freePath(path, relative, reload)),
+        !deleted && button("Status", "small explain", () => explainPath(path, relative)),
         !isDirectory && button(deleted ? "Restore…" : "Versions", "small versions", () => this.#folder && openVersions(this.#folder, path, reload)),
         mayDownload && button("Download", "small save", () => (here === "none" ? download(folder, entry) : save(path, label, isDirectory)))));
   }

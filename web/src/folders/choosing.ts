@@ -1,13 +1,12 @@
-// The tree in which the user chooses what to keep of an offered folder, and the dialog that frees a path.
+// The tree in which the user chooses what to keep of an offered folder.
 
-import { get, post } from "../api";
-import { confirmed, sheet } from "../dialog";
-import { button, h, muted, setText } from "../dom";
+import { get } from "../api";
+import { button, h, setText } from "../dom";
 import { failureOf } from "../failure";
-import type { Excluded, FolderListing, ListedEntry } from "../shapes";
-import { count, size, visible } from "../words";
+import type { FolderListing, ListedEntry } from "../shapes";
+import { size, visible } from "../words";
 import type { Choice } from "./choice";
-import { freedLines, silentLine } from "./words";
+import { silentLine } from "./words";
 
 const PAGE = 200;
 
@@ -84,20 +83,4 @@ export function addTree(box: HTMLElement, offer: string, directory: HTMLInputEle
   directory.addEventListener("change", () => void measure());
   void measure();
   void fill(top, "");
-}
-
-/** Excludes a path, and removes its local files as far as other devices confirm them. */
-export async function freePath({ path, relative, here_bytes: bytes, files }: ListedEntry, changed: () => void): Promise<void> {
-  const name = visible(relative, 200);
-  const words = `It is no longer synced here. Its local files (${size(bytes)}) are removed, but only those that another device finds on its own disk. You can still open ${files === 1 ? "it" : "them"} while that device is online.`;
-  if (!(await confirmed(`Free the space of ${name}?`, words, "Free"))) return;
-  const result = h("div", { class: "result", role: "status" }, muted(`Other devices are checking ${count(files, "file")}…`));
-  sheet(`Free ${name}`, result);
-  try {
-    const { freed } = await post<Excluded>("folders/exclude", { path, free: true });
-    result.replaceChildren(...(freed ? freedLines(freed) : []).map((line) => h("p", { class: "peer" }, line)));
-  } catch (error) {
-    result.replaceChildren(failureOf(error));
-  }
-  changed();
 }

@@ -2,5 +2,6 @@
 
 export { openHistory, openLog, openVersions } from "./history";
 export { openSharing, sendTicket, shareWithDevice } from "./sharing";
-export { addTree, freePath } from "./choosing";
+export { addTree } from "./choosing";
+export { exclude, explainPath, freePath } from "./paths";
 export { openPreview } from "./preview";

@@ -10,6 +10,7 @@ import type { AskRestore, Folder, FolderChange, FolderLog, FolderVersions, PathV
 import { said } from "../toast";
 import { size, time, visible } from "../words";
 import { difference, legend } from "./difference";
+import { lookUp, warning } from "./paths";
 import { openPreview } from "./preview";
 import { localInput, pathIn, restoreLine, unaskedLine, versionLine } from "./words";
 
@@ -87,11 +88,23 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", fi
       button("Restore", "primary", () => restoreChosen(false), { name: "restore" })));
   const form = h("form", { name: "history", hidden: file !== undefined }, controls);
   const input = (name: string): HTMLInputElement => form.querySelector(`input[name=${name}]`) as HTMLInputElement;
-  const chosenPath = (): string => file ?? pathIn(folder.path, input("path").value);
+  const hint = h("div", { role: "status" });
   const target = (): Pick<AskRestore, "to"> => (input("to").value.trim() ? { to: input("to").value.trim() } : {});
 
-  function restore(ask: AskRestore): void {
+  async function chosenPath(): Promise<string> {
+    const typed = input("path").value;
+    hint.replaceChildren();
+    if (file || typed === path) return file ?? pathIn(folder.path, path);
+    const found = await lookUp(folder, typed, true);
+    if (found.paths.length > 1) throw new Refused({ code: "refused", what: `${found.paths.length} paths match`, why: found.paths.join(", "), try: "name one file or directory" });
+    hint.append(warning(found.note));
+    return found.paths[0] as string;
+  }
+
+  /** Without a path, it restores the one in the form. */
+  function restore(options: Partial<AskRestore>): void {
     void show(result, controls, async () => {
+      const ask = { ...options, path: options.path ?? (await chosenPath()) };
       const report = await post<Restored>("folders/restore", ask);
       const undoMs = report.undo_ms;
       changed();
@@ -114,7 +127,7 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", fi
     if (!form.reportValidity()) return;
     // A local time is ambiguous when the clocks go back, so an unchanged preset keeps its exact time.
     const chosenMs = at.value === preset ? atMs : new Date(at.value).getTime();
-    restore({ path: chosenPath(), ...(at.value && chosenMs !== undefined ? { at_ms: chosenMs } : {}), ...(removed ? { removed } : {}), ...target(), dry_run: preview });
+    restore({ ...(at.value && chosenMs !== undefined ? { at_ms: chosenMs } : {}), ...(removed ? { removed } : {}), ...target(), dry_run: preview });
   }
 
   function versionRow(version: PathVersion): HTMLElement {
@@ -128,7 +141,7 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", fi
 
   function listVersions(): void {
     void show(result, controls, async () => {
-      const { versions, more, unasked } = await get<FolderVersions>(`folders/versions?path=${encodeURIComponent(chosenPath())}`);
+      const { versions, more, unasked } = await get<FolderVersions>(`folders/versions?path=${encodeURIComponent(await chosenPath())}`);
       const cut = more ? "There are more versions; name a file or a smaller directory." : "";
       return [note(versions.length ? cut : "No versions."), note(unaskedLine(unasked)), rows(versions.map(versionRow))];
     });
@@ -145,7 +158,7 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", fi
   const about = removed
     ? "This undoes what removed devices changed after their removal. Their versions are kept in the history."
     : "Restoring deletes nothing: replaced files are kept in the history.";
-  sheet(title, muted(about), form, result).classList.add("wide");
+  sheet(title, muted(about), form, hint, result).classList.add("wide");
   if (atMs !== undefined || removed) restoreChosen(true);
   else if (file) listVersions();
 }

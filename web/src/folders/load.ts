@@ -13,5 +13,7 @@ export const openSharing = onDemand((dialogs) => dialogs.openSharing);
 export const sendTicket = onDemand((dialogs) => dialogs.sendTicket);
 export const shareWithDevice = onDemand((dialogs) => dialogs.shareWithDevice);
 export const addTree = onDemand((dialogs) => dialogs.addTree);
+export const exclude = onDemand((dialogs) => dialogs.exclude);
+export const explainPath = onDemand((dialogs) => dialogs.explainPath);
 export const freePath = onDemand((dialogs) => dialogs.freePath);
 export const openPreview = onDemand((dialogs) => dialogs.openPreview);

@@ -47,12 +47,13 @@ export function fillMembers(list: HTMLElement, folder: Folder, run: Run): void {
 
 /** Lists the history usage, the unpublished changes, and the paths that are not synced. */
 export function fillDetails(list: HTMLElement, folder: Folder, run: Run): void {
-  const { history, local_paths: local = [], busy = [], excluded = [], withheld = [], repaired = [] } = folder;
+  const { history, local_paths: local = [], busy = [], freed = [], excluded = [], withheld = [], repaired = [] } = folder;
   const lines: { text: string; path?: string }[] = [
     ...(history && !folder.paused ? [{ text: `History: ${count(history.versions, "version")}, ${size(history.bytes)} of ${size(history.max_bytes)}` }] : []),
     ...local.map(({ action, path }) => ({ text: `${capitalized(action)} here, not published: ${path}` })),
     ...repaired.map((path) => ({ text: `Repaired: ${path}` })),
     ...busy.map((path) => ({ text: `Busy: ${path}` })),
+    ...freed.map((path) => ({ text: `On demand: ${path}`, path })),
     ...excluded.map((path) => ({ text: `Excluded: ${path}`, path })),
     ...withheld.map((path) => ({ text: `Kept private: ${path}`, path })),
   ];

@@ -1,6 +1,6 @@
 // Texts about synced folders. All text of peers goes through `visible`.
 
-import type { Folder, FolderMember, FolderOffer, Freed, ListedEntry, MemberProgress, PathVersion, ReplicaDetails, Restored, Reverted, UnaskedMember } from "../shapes";
+import type { Folder, FolderMember, FolderOffer, Freed, ListedEntry, MemberProgress, PathVersion, Posts, ReplicaDetails, Restored, Reverted, UnaskedMember } from "../shapes";
 import { withUnit } from "../units";
 import { ago, count, dayAndTime, nameOf, size, visible } from "../words";
 
@@ -85,14 +85,25 @@ export const offerSize = ({ size: told, free_bytes: free }: FolderOffer): string
   told ? `${told.whole ? "" : "at least "}${size(told.bytes)}${typeof free === "number" ? ` (${size(free)} free)` : ""}` : "size unknown";
 
 /** What was freed, and what stays. */
-export const freedLines = ({ files, bytes, single, kept, kept_files: staying, unasked, stopped }: Freed): string[] => [
+export const freedLines = ({ files, bytes, single, kept, kept_files: staying, left_out_files: leftOut = 0, unasked, stopped }: Freed): string[] => [
   `Freed ${size(bytes)} in ${count(files, "file")}.`,
   ...single.map((one) => `Only one confirmed copy remains of ${count(one.files, "file")}, on ${nameOf(one)}.`),
   stopped ? `Not all files were checked: ${visible(stopped, 300)}.` : "",
   silentLine(unasked),
-  staying ? `${count(staying, "file")} must stay:` : "",
+  staying ? `Kept ${count(staying, "file")}${leftOut ? ` (${leftOut} ignored or excluded)` : ""}:` : "",
   ...kept.slice(0, EDITS_NAMED).map(({ path, why }) => `${visible(path, 200)}: ${visible(why, 200)}`),
 ].filter(Boolean);
+
+/** What was excluded, and where else it is. Refusals come first, and then the paths without another copy. */
+export function excludedLines(root: string, { paths }: Pick<Posts["folders/select"]["returns"], "paths">): string[] {
+  const rank = ({ done }: (typeof paths)[number]): number => (done ? (done.copies?.length ?? 0) : -1);
+  const lines = [...paths].sort((one, other) => rank(one) - rank(other)).slice(0, EDITS_NAMED).map(({ path, refused, done }) => {
+    const members = done?.copies?.map((member) => nameOf(member)).join(", ");
+    const copies = members ? `Except for ignored ones, its files are also on ${members}.` : "Keep any local files: no other device has confirmed a copy.";
+    return `${visible(path.replace(`${root}/`, ""), 200)} ${refused ? `was not excluded: ${visible(refused, 300)}` : `is excluded. ${copies}`}`;
+  });
+  return paths.length > 1 ? [`Excluded ${paths.filter(({ done }) => done).length} of ${count(paths.length, "path")}.`, ...lines] : lines;
+}
 
 /** The result of a restore, or its plan. */
 export function restoreLine(report: Restored, preview: boolean): string {

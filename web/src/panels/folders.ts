@@ -4,10 +4,10 @@ import { get, post } from "../api";
 import type { App } from "../app";
 import { button, h, keyed, muted, setAttr, setText } from "../dom";
 import { failureOf } from "../failure";
-import { type Action, addFolder, exclude, leave, move, options, pause, purge, rescan, resume, wait } from "../folders/actions";
+import { type Action, addFolder, leave, move, options, pause, purge, rescan, resume, wait } from "../folders/actions";
 import type { FileBrowser } from "../folders/browser";
 import type { Run } from "../folders/fixes";
-import { openHistory, openLog, openSharing, sendTicket } from "../folders/load";
+import { exclude, freePath, openHistory, openLog, openSharing, sendTicket } from "../folders/load";
 import { FolderOffers } from "../folders/offers";
 import { fillDetails, fillMembers, fillNotices, fillSafety, safetyBox } from "../folders/status";
 import { progressOf } from "../folders/words";
@@ -122,6 +122,7 @@ function make(app: App, row: Folder, changed: () => void): HTMLElement {
         act("ticket", "Copy ticket", ({ ticket }) => copy(ticket, "Ticket")),
         act("copy-place", "Copy path", () => copy(path, "Path")),
         act("options divided", "Settings…", options),
+        act("free", "Free space…", ({ name }) => freePath(path, name, changed)),
         act("exclude", "Exclude…", exclude),
         act("move", "Move…", move),
         act("purge divided hurts", "Purge history…", purge),
