@@ -356,7 +356,7 @@ impl Driver for FoldersDriver {
             Effect::Prune { folder, directories } => {
                 actor.enqueue(folder, ctx, |batch| batch.prune = directories)
             }
-            Effect::Exclude { folder, path } => actor.exclude(folder, path, ctx),
+            Effect::Select { folder, rules } => actor.follow_renames(folder, rules, ctx),
             Effect::Trust { folder, epoch } => {
                 actor.enqueue(folder, ctx, |batch| batch.trust = Some(epoch))
             }

@@ -356,6 +356,8 @@ impl Generation {
             find_path: to(&self.folders),
             read_part: to(&self.folders),
             free_path: to(&self.folders),
+            select_paths: to(&self.folders),
+            explain_path: to(&self.folders),
             control_replica: to(&self.folders),
             hosted: to(&self.folders),
             change_hosting: to(&self.folders),

@@ -6,13 +6,14 @@ use super::messages::{
     AcceptFolder, Acknowledge, AddFolder, AddOffer, ChangeHosting, ChangeMembers, ChangeSetting,
     ChangeSharing, ChangeTags, ClearTransfers, CloseForward, ConfigWanted, ConflictWanted, Connect,
     ControlFolder, ControlReplica, ConversationWanted, Decide, DeclineFiles, DeleteLetters,
-    DeliveriesWanted, FiguresWanted, FilesSent, FindLetters, FindPath, FlushFolders,
+    DeliveriesWanted, ExplainPath, FiguresWanted, FilesSent, FindLetters, FindPath, FlushFolders,
     FolderLogWanted, FolderOffersWanted, FoldersWanted, Forget, ForwardsWanted, FreePath, GetFile,
     HostedWanted, LeaveFolder, LeftoversWanted, LetterWanted, LettersWanted, ListFolder,
     MembersWanted, OpenForward, OpenPort, PeersWanted, PendingRestartWanted, PinsWanted,
     PlanSharing, Probe, Pull, Push, ReadPart, RefreshRouterPort, RelaysWanted, Reload,
-    ResolveConflict, RestoreFile, SettingsWanted, Share, Shout, Shutdown, StartQuery, StatusWanted,
-    StopOffer, StopTransfer, Tell, Trace, UnpinLabel, VersionsWanted, WebUiAccess, WhyWanted,
+    ResolveConflict, RestoreFile, SelectPaths, SettingsWanted, Share, Shout, Shutdown, StartQuery,
+    StatusWanted, StopOffer, StopTransfer, Tell, Trace, UnpinLabel, VersionsWanted, WebUiAccess,
+    WhyWanted,
 };
 use crate::hooks::Dispatcher;
 use crate::mesh::topology::Topology;
@@ -121,6 +122,10 @@ pub struct Services {
     pub read_part: Recipient<ReadPart>,
     /// Folders: removes the local files of an excluded path.
     pub free_path: Recipient<FreePath>,
+    /// Includes or excludes paths.
+    pub select_paths: Recipient<SelectPaths>,
+    /// Says why a path is synced, or is not.
+    pub explain_path: Recipient<ExplainPath>,
     /// Folders: lists the latest changes.
     pub folder_log: Recipient<FolderLogWanted>,
     /// Folders: acts on a folder.

@@ -141,6 +141,12 @@ impl CliError {
         all.map(String::as_str).collect::<Vec<_>>().join(": ")
     }
 
+    /// Adds a further reason.
+    pub fn and_because(mut self, why: Option<String>) -> CliError {
+        self.why.extend(why);
+        self
+    }
+
     /// Whether the daemon has answered that something does not exist, which may be the route.
     pub fn is_not_found(&self) -> bool {
         self.code == Some(Code::NotFound)

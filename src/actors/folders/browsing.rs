@@ -1,10 +1,11 @@
-//! Handles requests from the API that list, read and free files, and the disk's work for them.
+//! Handles requests from the API that list, read, select and free files, and the disk's work for them.
 
 use actix::{Context, Handler};
 use bytes::Bytes;
 
 use super::super::messages::{
-    FindPath, FolderListing, FoundPath, FreePath, ListFolder, ListingScope, PartRead, ReadPart,
+    ExplainPath, FindPath, FolderListing, FoundPath, FreePath, ListFolder, ListingScope, PartRead,
+    ReadPart, Refused, SelectPaths,
 };
 use super::Folders;
 use super::commands::Caller;
@@ -13,6 +14,7 @@ use crate::folders::FolderId;
 use crate::folders::browsing::listing::ListQuery;
 use crate::folders::browsing::{BrowseError, DiskTask, FreeReport, Outcome, Request};
 use crate::folders::event::Event;
+use crate::folders::explanation::Explanation;
 use crate::store::folders::{Folder, FolderStore};
 use crate::wire::bounded::Text;
 
@@ -53,7 +55,7 @@ impl Folders {
     ) {
         let workers = match task {
             DiskTask::List(_) => &self.ports.looks,
-            DiskTask::Untag(..) | DiskTask::Remove(_) => &self.ports.writer,
+            DiskTask::Untag(..) | DiskTask::Remove(_) | DiskTask::Defer(_) => &self.ports.writer,
             DiskTask::Check(..) | DiskTask::Inventory { .. } | DiskTask::Sweep(_) => {
                 &self.ports.long
             }
@@ -140,8 +142,14 @@ impl Handler<FindPath> for Folders {
     fn handle(&mut self, FindPath(named): FindPath, ctx: &mut Context<Self>) -> Self::Result {
         self.with_folder(&named, ctx, |actor, known, path, caller, _| {
             let folder = known.key.id();
-            let is_excluded = actor.store.options(&folder).selection.excludes(&path);
-            caller.answer(Ok(FoundPath { folder, root: known.root(), path, is_excluded }));
+            let is_excluded = actor.store.excludes(&folder, &path);
+            caller.answer(Ok(FoundPath {
+                folder,
+                root: known.root(),
+                path,
+                is_excluded,
+                name: known.name,
+            }));
         })
     }
 }
@@ -191,13 +199,70 @@ impl Handler<ReadPart> for Folders {
 impl Handler<FreePath> for Folders {
     type Result = Later<FreeReport>;
 
-    fn handle(&mut self, FreePath(named): FreePath, ctx: &mut Context<Self>) -> Self::Result {
-        self.with_folder(&named, ctx, |actor, known, path, caller, ctx| {
-            let request = (known.key.id(), Request::Free(path));
-            actor.browse(request, caller, ctx, |_, outcome, caller, _| {
-                let Outcome::Freed(report) = outcome else { unreachable!("{MISMATCH}") };
-                caller.answer(Ok(report));
-            })
-        })
+    fn handle(
+        &mut self,
+        FreePath(folder, scope): FreePath,
+        ctx: &mut Context<Self>,
+    ) -> Self::Result {
+        let (caller, later) = Caller::new();
+        let paths = scope.on_demand.then(|| scope.paths.clone());
+        let check = move |store: &FolderStore| {
+            paths.map_or(Ok(()), |paths| store.check_freeing(&folder, &paths))
+        };
+        self.ports.looks.lane(folder.0).run(ctx, check, move |actor, checked, ctx| match checked {
+            Err(why) => caller.answer(Err(refused(why))),
+            Ok(()) => actor.browse(
+                (folder, Request::Free(scope)),
+                caller,
+                ctx,
+                |_, outcome, caller, _| {
+                    let Outcome::Freed(report) = outcome else { unreachable!("{MISMATCH}") };
+                    caller.answer(Ok(report));
+                },
+            ),
+        });
+        later
+    }
+}
+
+impl Handler<SelectPaths> for Folders {
+    type Result = Later<Vec<Option<Refused>>>;
+
+    fn handle(&mut self, message: SelectPaths, ctx: &mut Context<Self>) -> Self::Result {
+        let SelectPaths(folder, paths, choice) = message;
+        let (caller, later) = Caller::new();
+        let call = move |store: &FolderStore| store.select(&folder, &paths, choice);
+        self.ports.writer.lane(folder.0).run(ctx, call, move |actor, selected, ctx| {
+            caller.answer(selected.map_err(refused).map(|(conditions, refusals)| {
+                actor.handle_event(Event::Conditions { folder, conditions }, ctx);
+                // The purpose of an exclusion may have changed, which the conditions do not show.
+                actor.handle_event(Event::Noticed { folder, paths: Vec::new(), rescan: true }, ctx);
+                refusals.into_iter().map(|why| why.map(refused)).collect()
+            }))
+        });
+        later
+    }
+}
+
+impl Handler<ExplainPath> for Folders {
+    type Result = Later<Explanation>;
+
+    fn handle(&mut self, message: ExplainPath, ctx: &mut Context<Self>) -> Self::Result {
+        let ExplainPath(folder, path) = message;
+        let (caller, later) = Caller::new();
+        let call = move |store: &FolderStore| Ok((store.on_disk(&folder, &path)?, path));
+        self.ports.looks.lane(folder.0).run(
+            ctx,
+            call,
+            move |actor, seen: std::io::Result<_>, ctx| {
+                actor.take_notices(ctx);
+                caller.answer(seen.map_err(refused).and_then(|(disk, path)| {
+                    actor.core.explain(&folder, &path, &disk, actor.now()).ok_or_else(|| {
+                        refused("the folder's index has not been read; its status says more")
+                    })
+                }))
+            },
+        );
+        later
     }
 }

@@ -171,19 +171,6 @@ impl Folders {
                 caller.answer(Err(refused("this command moves only a whole folder")))
             }
             FolderAction::Move(to) => self.relocate(folder, to, done, caller, ctx),
-            FolderAction::Exclude | FolderAction::Include => {
-                let call = move |store: &FolderStore| {
-                    if action == FolderAction::Exclude {
-                        store.exclude(&folder, &path)
-                    } else {
-                        store.include(&folder, &path)
-                    }
-                };
-                self.change(folder, caller, ctx, call, move |actor, conditions, caller, ctx| {
-                    actor.handle_event(Event::Conditions { folder, conditions }, ctx);
-                    caller.answer(Ok(done));
-                });
-            }
             FolderAction::Purge => {
                 self.ports.long.lane(folder.0).run(
                     ctx,

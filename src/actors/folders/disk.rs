@@ -10,6 +10,7 @@ use super::{Folders, FoldersDriver};
 use crate::folders::FolderId;
 use crate::folders::browsing::DiskTask;
 use crate::folders::event::{Apply, Event, Reader, RowUpdate, Tidy};
+use crate::folders::filter::PathState;
 use crate::folders::history::Cursor;
 use crate::folders::index::FolderPath;
 use crate::folders::removal::Removed;
@@ -192,19 +193,19 @@ impl Folders {
         });
     }
 
-    pub(super) fn exclude(&mut self, folder: FolderId, path: FolderPath, ctx: &mut Context<Self>) {
-        let call = move |store: &FolderStore| store.exclude(&folder, &path);
-        self.ports.writer.lane(folder.0).run(
-            ctx,
-            call,
-            move |actor, excluded, ctx| match excluded {
-                Ok(conditions) => actor.handle_event(Event::Conditions { folder, conditions }, ctx),
-                Err(error) => log::warn!(
-                    "cannot exclude a renamed path of {}: {error}",
-                    actor.name_of(folder)
-                ),
-            },
-        );
+    pub(super) fn follow_renames(
+        &mut self,
+        folder: FolderId,
+        rules: Vec<(String, PathState)>,
+        ctx: &mut Context<Self>,
+    ) {
+        let call = move |store: &FolderStore| store.follow_renames(&folder, &rules);
+        self.ports.writer.lane(folder.0).run(ctx, call, move |actor, changed, ctx| match changed {
+            Ok(conditions) => actor.handle_event(Event::Conditions { folder, conditions }, ctx),
+            Err(error) => {
+                log::warn!("cannot select a renamed path of {}: {error}", actor.name_of(folder))
+            }
+        });
     }
 
     pub(super) fn review(&mut self, folder: FolderId, removed: Removed, ctx: &mut Context<Self>) {

@@ -131,6 +131,7 @@ impl Folders {
         let row = rows.iter().find(|row| row.folder == id).cloned();
         let mut row = row.unwrap_or_else(|| FolderRow::unread(id, folder.receive_only));
         row.stopped = self.unreadable.get(&id).cloned().map(Stop::Disk).or(row.stopped);
+        self.store.add_excluded_files(&id, &mut row.safety);
         row.usable_bytes = self.store.usable_bytes(&id);
         row.stalled = self.events.disks.get(&id).into_iter().flatten().any(StallWatch::is_stalled);
         row

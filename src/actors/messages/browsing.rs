@@ -8,10 +8,12 @@ use bytes::Bytes;
 use super::Refused;
 use crate::folders::FolderId;
 use crate::folders::browsing::listing::{ListQuery, Listing};
-use crate::folders::browsing::{FreeReport, PartWanted, Silent};
+use crate::folders::browsing::{FreeReport, FreeScope, PartWanted, Silent};
+use crate::folders::explanation::Explanation;
 use crate::folders::filter::Filter;
 use crate::folders::index::FolderPath;
 use crate::mesh::NodeId;
+use crate::store::folders::Choice;
 
 /// To the Folders actor: list what this device and the members have.
 #[derive(Message)]
@@ -57,6 +59,8 @@ pub struct FindPath(pub PathBuf);
 pub struct FoundPath {
     /// The folder.
     pub folder: FolderId,
+    /// Its name.
+    pub name: String,
     /// Its directory.
     pub root: PathBuf,
     /// The path in it.
@@ -88,8 +92,17 @@ pub struct PartRead {
     pub silent: Silent,
 }
 
-/// To the Folders actor: remove the local files at and below this absolute path, which is excluded,
-/// as far as members confirm that they hold them.
+/// To the Folders actor: remove local files, as far as members confirm that they hold them.
 #[derive(Message)]
 #[rtype(result = "Result<FreeReport, Refused>")]
-pub struct FreePath(pub PathBuf);
+pub struct FreePath(pub FolderId, pub FreeScope);
+
+/// To the Folders actor: include or exclude paths. The answer says for each why it was refused.
+#[derive(Message)]
+#[rtype(result = "Result<Vec<Option<Refused>>, Refused>")]
+pub struct SelectPaths(pub FolderId, pub Vec<FolderPath>, pub Choice);
+
+/// To the Folders actor: say why a path is synced, or is not.
+#[derive(Message)]
+#[rtype(result = "Result<Explanation, Refused>")]
+pub struct ExplainPath(pub FolderId, pub FolderPath);

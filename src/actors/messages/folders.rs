@@ -132,7 +132,7 @@ pub enum LogScope {
 #[derive(Message)]
 #[rtype(result = "Result<FolderDone, Refused>")]
 pub struct ControlFolder {
-    /// The folder. For `Exclude` and `Include`, the absolute path in it.
+    /// The folder.
     pub folder: PathBuf,
     /// What to do.
     pub action: FolderAction,
@@ -161,10 +161,6 @@ pub enum FolderAction {
     Revert,
     /// Move the folder's directory to this absolute path, or use the copy that is already there.
     Move(PathBuf),
-    /// Stop syncing the path on this machine. Its local files stay.
-    Exclude,
-    /// Sync the path, although it is excluded, withheld or on demand.
-    Include,
     /// Delete stored versions from this machine's history, including protected ones. If `folder` is a path in a folder,
     /// only versions at or below that path are deleted.
     Purge,

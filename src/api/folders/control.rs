@@ -35,11 +35,6 @@ operations! {
     /// Moves a folder's directory, or uses the copy that is already at the new path
     move_folder: post "/api/v1/folders/move" (AskMoveFolder) -> FolderResult, patient;
         [tag = "files"] 200 "done", 409 "the request was refused";
-    /// Syncs a path that is excluded, withheld or on demand
-    ///
-    /// The path may be below an excluded one. The folder itself ends all exclusions, and syncing on demand.
-    include_folder: post "/api/v1/folders/include" (AskFolderPath) -> FolderResult, patient;
-        [tag = "files"] 200 "done", 409 "the request was refused";
     /// Deletes stored versions from this machine's history, irreversibly
     ///
     /// If `folder` is a path in a folder, only versions at or below that path are deleted.
@@ -80,15 +75,6 @@ pub struct AskMoveFolder {
     pub folder: String,
     /// The new absolute path of its directory.
     pub to: String,
-}
-
-/// Body of `POST folders/include`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(deny_unknown_fields)]
-pub struct AskFolderPath {
-    /// The absolute path of a file or directory in a folder.
-    pub path: String,
 }
 
 /// Body of `POST folders/set`. A missing option stays as it is.
@@ -173,14 +159,6 @@ async fn move_folder(
     body: web::Json<AskMoveFolder>,
 ) -> Answer<FolderResult> {
     control(&context, "move", &body.folder, FolderAction::Move(absolute(&body.to)?)).await
-}
-
-async fn include_folder(
-    context: web::Data<ApiContext>,
-    body: web::Json<AskFolderPath>,
-) -> Answer<FolderResult> {
-    absolute(&body.path)?;
-    control(&context, "include", &body.path, FolderAction::Include).await
 }
 
 async fn purge_folder(

@@ -1,21 +1,18 @@
-//! Routes after which local files may be gone: `revert` and `exclude`. Both scan first, and say what is at stake.
+//! The route that discards local changes. It scans first, and says what is at stake.
 
 use actix_web::http::StatusCode;
 use actix_web::web;
 use serde::{Deserialize, Serialize};
 
 use super::control::{FolderResult, act};
-use super::freeing::{Freed, free};
 use super::list::described;
-use super::{Folder, FolderMember, LocalChange, PathAction, current, find, quantity};
+use super::{Folder, LocalChange, PathAction, current, find, quantity};
 use crate::actors::messages::{FolderAction, FoldersWanted, ShownFolder};
-use crate::api::common::answers::{Answer, answer, ask, on_disk};
+use crate::api::common::answers::{Answer, answer, ask};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::{Code, Failure};
-use crate::api::common::local_path::{absolute, expand_home};
+use crate::api::common::local_path::expand_home;
 use crate::api::operation::operations;
-use crate::folders::FolderRow;
-use crate::folders::index::is_within;
 use crate::text::first_few;
 
 operations! {
@@ -25,11 +22,6 @@ operations! {
     revert_folder: post "/api/v1/folders/revert" (AskRevert) -> Reverted, patient;
         [tag = "files"] 200 "the discarded changes", 404 "in a dry run: there is no such folder",
         409 "the request was refused";
-    /// Stops syncing a path on this machine
-    ///
-    /// Deleting its local files no longer affects other members. They stay, unless `free` is set.
-    exclude_folder: post "/api/v1/folders/exclude" (AskExclude) -> Excluded, patient;
-        [tag = "files"] 200 "who else has the files", 409 "the request was refused";
 }
 
 /// Body of `POST folders/revert`.
@@ -60,34 +52,6 @@ pub struct Reverted {
     /// The first 100 changes: added and modified files first, the newest first.
     #[serde(default)]
     pub changes: Vec<LocalChange>,
-}
-
-/// Body of `POST folders/exclude`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(deny_unknown_fields)]
-pub struct AskExclude {
-    /// The absolute path of a file or directory in a folder.
-    pub path: String,
-    /// Whether to remove the unchanged local files that another member then finds on its disk.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub free: bool,
-}
-
-/// Response to `POST folders/exclude`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct Excluded {
-    /// The folder.
-    #[serde(flatten)]
-    pub result: FolderResult,
-    /// The members that have confirmed a copy of all synced files at the path; ignored files are not synced. If there
-    /// is none, the local files may be the only copy.
-    #[serde(default)]
-    pub copies: Vec<FolderMember>,
-    /// With `free`, what was removed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub freed: Option<Freed>,
 }
 
 async fn revert_folder(
@@ -129,73 +93,13 @@ fn unseen(changes: &[LocalChange], shown: &[LocalChange]) -> Vec<String> {
     edits.filter(|change| !shown.contains(change)).map(|change| change.path.clone()).collect()
 }
 
-async fn exclude_folder(
-    context: web::Data<ApiContext>,
-    body: web::Json<AskExclude>,
-) -> Answer<Excluded> {
-    let path = absolute(&body.path)?;
-    let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
-    let around = rows.into_iter().find(|shown| path.starts_with(&shown.path));
-    let is_there = on_disk(move || path.symlink_metadata()).await.is_ok();
-    // Afterwards the path no longer counts in any backlog.
-    let before = match around {
-        // A scan would publish the path's deletion, and waiting for the first one everything in it.
-        Some(shown) if !(shown.row.scanned && is_there) => Some(shown),
-        _ => scanned(&context, &body.path).await?,
-    };
-    let done = act(&context, "exclude", &body.path, FolderAction::Exclude).await?;
-    let before = before.filter(|shown| !is_stuck(&shown.row, &done.inside));
-    let before = before.map(|shown| described(shown, &context.view()));
-    let copies = before.map(|folder| copies(&folder, &done.inside)).unwrap_or_default();
-    let path = absolute(&body.path)?;
-    let freed = if body.free { Some(free(&context, path).await?) } else { None };
-    answer(Excluded { result: done.into(), copies, freed })
-}
-
 /// Scans the folder that a text names. Returns its status; none if it cannot be scanned.
-async fn scanned(context: &ApiContext, text: &str) -> Result<Option<ShownFolder>, Failure> {
+pub(super) async fn scanned(
+    context: &ApiContext,
+    text: &str,
+) -> Result<Option<ShownFolder>, Failure> {
     let scan = act(context, "scan", text, FolderAction::Rescan { verify: false }).await;
     let Ok(done) = scan else { return Ok(None) };
     let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
     Ok(rows.into_iter().find(|shown| shown.path == done.path))
-}
-
-/// Whether a member's change may be failing at a path because of what is there. A full disk says
-/// nothing about the files on it.
-fn is_stuck(row: &FolderRow, path: &str) -> bool {
-    let is_near = row.troubles.iter().any(|(other, _)| overlaps(other, path));
-    row.unfitting < row.failing.max(row.troubles.len())
-        && (is_near || row.failing > row.troubles.len())
-}
-
-fn overlaps(one: &str, other: &str) -> bool {
-    is_within(one, other) || is_within(other, one)
-}
-
-/// The members that have confirmed a copy of all synced files at a path in a folder.
-fn copies(folder: &Folder, path: &str) -> Vec<FolderMember> {
-    let mut private = folder.excluded.iter().chain(&folder.withheld);
-    let published = !folder.paused
-        && folder.stopped.is_none()
-        && !folder.scanning
-        && !folder.limit_reached
-        && folder.local_changes == 0
-        && folder.holds.is_empty()
-        && folder.busy.is_empty()
-        && folder.left_out.is_empty()
-        && !private.any(|other| overlaps(other, path));
-    let complete = folder.members.iter().filter(|member| published && member.has_local_files);
-    complete.map(|member| FolderMember { id: member.id, label: member.label.clone() }).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_failing_change_concerns_only_its_own_path() {
-        let mut row = crate::api::samples::folder().row;
-        row.troubles.push(("a/b".into(), "it is open".into()));
-        assert_eq!(["a", "a/b", "c"].map(|path| is_stuck(&row, path)), [true, true, false]);
-    }
 }

@@ -1,18 +1,41 @@
-//! What `POST folders/exclude` does and reports with `free`.
+//! The route that frees paths, and its report.
 
-use std::path::PathBuf;
+use std::sync::Arc;
 
+use actix_web::web;
 use serde::{Deserialize, Serialize};
 
 use super::FolderMember;
+use super::control::act;
 use super::list::labelled;
 use super::listing::{UnaskedMember, unasked};
-use crate::actors::messages::FreePath;
-use crate::api::common::answers::ask_patiently;
+use super::matching::{PATHS_BODY_BYTES_MAX, in_one_folder};
+use crate::actors::messages::{FolderAction, FoundPath, FreePath};
+use crate::api::common::answers::{Answer, answer, ask_patiently};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::Failure;
+use crate::api::operation::operations;
+use crate::folders::browsing::FreeScope;
+use crate::folders::index::FolderPath;
 
-/// The local files that an exclusion has removed, and those that stay.
+operations! {
+    /// Returns paths, or a whole folder, to on demand
+    ///
+    /// It removes the local files that another member then finds on its disk. All others stay synced.
+    free_paths: post "/api/v1/folders/free" (AskFree) -> Freed, patient, body_max(PATHS_BODY_BYTES_MAX);
+        [tag = "files"] 200 "what was removed, and what stays", 409 "the request was refused";
+}
+
+/// Body of `POST folders/free`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct AskFree {
+    /// Absolute paths in one folder.
+    pub paths: Vec<String>,
+}
+
+/// The local files that were removed, and those that stay.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Freed {
@@ -28,7 +51,10 @@ pub struct Freed {
     pub kept_files: u64,
     /// Their size.
     pub kept_bytes: u64,
-    /// The first 100 of them.
+    /// How many of them are ignored or excluded.
+    #[serde(default)]
+    pub left_out_files: u64,
+    /// The first 100 files that stay.
     pub kept: Vec<KeptFile>,
     /// The members that could not be asked.
     pub unasked: Vec<UnaskedMember>,
@@ -58,10 +84,33 @@ pub struct KeptFile {
     pub why: String,
 }
 
-/// Removes the local files of an excluded path, as far as members hold them.
-pub(super) async fn free(context: &ApiContext, path: PathBuf) -> Result<Freed, Failure> {
-    let what = format!("{} is excluded, but cannot be freed", path.display());
-    let report = ask_patiently(context, "folders", &context.services.free_path, FreePath(path));
+async fn free_paths(context: web::Data<ApiContext>, body: web::Json<AskFree>) -> Answer<Freed> {
+    let (found, paths) =
+        in_one_folder(&context, &body.paths, |path| format!("cannot free {path}")).await?;
+    act(&context, "free", &body.paths[0], FolderAction::Rescan { verify: false }).await?;
+    answer(free(&context, &found, &paths, true).await?)
+}
+
+/// Removes local files, as far as members hold them. `on_demand`: as in [`FreeScope`].
+pub(super) async fn free(
+    context: &ApiContext,
+    found: &FoundPath,
+    paths: &[FolderPath],
+    on_demand: bool,
+) -> Result<Freed, Failure> {
+    let what = format!(
+        "cannot free {} in {}",
+        if on_demand { "files" } else { "the excluded files" },
+        found.name
+    );
+    let scope =
+        FreeScope { paths: Arc::new(paths.iter().map(ToString::to_string).collect()), on_demand };
+    let report = ask_patiently(
+        context,
+        "folders",
+        &context.services.free_path,
+        FreePath(found.folder, scope),
+    );
     let report = report.await?.map_err(|why| Failure::refused(&what, why))?;
     let view = context.view();
     let single = report.single.into_iter();
@@ -75,6 +124,7 @@ pub(super) async fn free(context: &ApiContext, path: PathBuf) -> Result<Freed, F
             .collect(),
         kept_files: report.kept.files,
         kept_bytes: report.kept.bytes,
+        left_out_files: report.kept.left_out,
         kept: kept
             .map(|(path, why)| KeptFile { path: path.to_string(), why: why.to_string() })
             .collect(),

@@ -114,6 +114,7 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
         ignore_litter: shown.ignoring.litter,
         excluded: shown.selection.excluded.into_iter().collect(),
         included: shown.selection.included.into_iter().collect(),
+        freed: shown.selection.freed.into_iter().collect(),
         on_demand: shown.selection.on_demand,
         unselected: shown.unselected,
         withheld: shown.withheld,
@@ -198,7 +199,8 @@ same_variants!(Action => PathAction: Added, Modified, Deleted);
 
 impl FolderSafety {
     fn of(row: &FolderRow) -> FolderSafety {
-        let Safety { only_here, only_here_since_ms, only_here_paths, backups } = row.safety.clone();
+        let Safety { only_here, only_here_since_ms, only_here_paths, backups, .. } =
+            row.safety.clone();
         FolderSafety {
             copies: row.copies(),
             only_here,

@@ -6,8 +6,9 @@ pub(super) mod content;
 pub(super) mod control;
 pub(super) mod copies;
 pub(super) mod discarding;
+pub(super) mod explanation;
 pub(super) mod files;
-mod freeing;
+pub(super) mod freeing;
 mod git;
 pub(super) mod history;
 pub(super) mod hosting;
@@ -15,6 +16,7 @@ pub(super) mod leftovers;
 pub(super) mod list;
 pub(super) mod listing;
 mod lookup;
+pub(super) mod matching;
 pub(super) mod membership;
 mod merge;
 mod notices;
@@ -23,19 +25,19 @@ mod progress;
 mod reader;
 pub(super) mod replicas;
 pub(super) mod roster;
+pub(super) mod selection;
 mod shapes;
 pub(super) mod sharing;
 pub(super) mod wait;
 
 pub use self::leftovers::{FoundFile, Leftovers, LostVersion};
 pub use conflicts::{AskResolve, ConflictSides, Keep, Resolved};
-pub use control::{
-    AskAboutFolder, AskFolderOptions, AskFolderPath, AskMoveFolder, AskRescan, FolderResult,
-};
+pub use control::{AskAboutFolder, AskFolderOptions, AskMoveFolder, AskRescan, FolderResult};
 pub use copies::{CopyState, FolderCopy, FoldersFlushed};
-pub use discarding::{AskExclude, AskRevert, Excluded, Reverted};
+pub use discarding::{AskRevert, Reverted};
+pub use explanation::{PathExplanation, PathStanding};
 pub use files::{FolderEntry, FolderEntryKind, FolderFiles};
-pub use freeing::{Freed, KeptFile, SingleCopy};
+pub use freeing::{AskFree, Freed, KeptFile, SingleCopy};
 pub use history::{
     AskRestore, CLOCK_SLACK_MS, FolderChange, FolderLog, FolderVersions, LOG_LIMIT_MAX,
     PathVersion, RestoreFailure, Restored, VersionKind,
@@ -43,8 +45,12 @@ pub use history::{
 pub(super) use list::{current, described};
 pub use listing::{FolderListing, Here, ListedEntry, SyncRule, UnaskedMember};
 pub use lookup::{FolderLookupError, find};
+pub use matching::{AskLookup, PathMatches, PathsFound};
 pub use membership::{AddedFolder, AskFolder, AskLeaveFolder, LeftFolder};
 pub use notices::{FixAction, FolderFix, FolderNotice, NoticeKind, restore_command};
+pub use selection::{
+    AskExclude, AskFolderPath, AskSelect, Excluded, SelectResult, SelectResults, SelectRule,
+};
 
 pub use crate::folders::sharing::directory_name;
 pub use crate::text::quantity;

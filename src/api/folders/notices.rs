@@ -543,6 +543,14 @@ fn coverage(folder: &Folder, problems: &[FolderProblem], all: &mut Vec<FolderNot
         let text = format!("saved in an excluded directory, and not synced: {}", first_few(&saved));
         all.push(FolderNotice::info(NoticeKind::Excluded, text, includes(folder, &saved, "sync")));
     }
+    if !folder.freed.is_empty() {
+        let text = format!("on demand: {}", first_few(&folder.freed));
+        all.push(FolderNotice::info(
+            NoticeKind::Excluded,
+            text,
+            includes(folder, &folder.freed, "download"),
+        ));
+    }
     if folder.on_demand {
         let text = "on demand: only included paths and the files on this disk are synced".into();
         all.push(FolderNotice::info(NoticeKind::Excluded, text, Vec::new()));

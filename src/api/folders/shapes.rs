@@ -182,6 +182,9 @@ pub struct Folder {
     /// Paths that are synced although they are below an excluded one, or the folder is on demand.
     #[serde(default)]
     pub included: Vec<String>,
+    /// Paths that are on demand although the directory above them is not.
+    #[serde(default)]
+    pub freed: Vec<String>,
     /// Whether only the included paths, and the files that are on this disk, are synced.
     #[serde(default)]
     pub on_demand: bool,

@@ -331,7 +331,14 @@ answers!(ListFolder, |fake, m| format!("list {:?} {:?}", m.scope, m.query), {
 });
 answers!(FindPath, |fake, m| format!("find {}", m.0.display()), {
     let (folder, root) = (samples::folder_ticket().key.id(), "/srv/notes".into());
-    fake.result(FoundPath { folder, root, path: "todo.txt".into(), is_excluded: false })
+    let path = m.0.to_str().and_then(|path| path.strip_prefix("/srv/notes/")).unwrap_or("todo.txt");
+    fake.result(FoundPath {
+        folder,
+        root,
+        name: "notes".into(),
+        path: path.into(),
+        is_excluded: false,
+    })
 });
 // The only member sends wrong bytes.
 answers!(ReadPart, |fake, m| format!("read {:?}", m.wanted.part), {
@@ -339,7 +346,17 @@ answers!(ReadPart, |fake, m| format!("read {:?}", m.wanted.part), {
     let bytes = silent.is_empty().then(|| "123456789".into());
     fake.result(PartRead { bytes, from: Some(samples::id(2)), silent })
 });
-answers!(FreePath, |fake, m| format!("free {}", m.0.display()), fake.result(Default::default()));
+answers!(FreePath, |fake, m| format!("free {:?}", m.1.paths), fake.result(Default::default()));
+answers!(
+    SelectPaths,
+    |fake, m| format!("control {} {:?}", m.1.join(" "), m.2),
+    fake.result(vec![None; m.1.len()])
+);
+answers!(ExplainPath, |fake, m| format!("why {}", m.1), {
+    use crate::folders::explanation::{Explanation, Why};
+    let state = crate::folders::filter::PathState::OnDemand;
+    fake.result(Explanation { state, about: m.1.to_string(), why: Why::OnDemand })
+});
 answers!(ResolveConflict, |fake, m| format!("resolve {:?}", m.resolution), fake.result(()));
 answers!(FoldersWanted, |fake, _m| "folders".into(), fake.folders.lock().unwrap().clone());
 answers!(PlanSharing, |fake, m| format!("plan {} {:?}", m.folder, m.grant), {
@@ -454,6 +471,8 @@ pub fn services(fake: &Fake) -> Services {
         find_path: addr.clone().recipient(),
         read_part: addr.clone().recipient(),
         free_path: addr.clone().recipient(),
+        select_paths: addr.clone().recipient(),
+        explain_path: addr.clone().recipient(),
         folder_log: addr.clone().recipient(),
         leftovers: addr.clone().recipient(),
         flush_folders: addr.clone().recipient(),

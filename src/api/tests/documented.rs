@@ -104,7 +104,10 @@ fn example(path: &str) -> String {
             format!("{path}?path=/srv/notes/todo.txt&from={large}&to={large}")
         }
         "/api/v1/folders/files" | "/api/v1/folders/listing" => format!("{path}?folder=notes"),
-        "/api/v1/folders/versions" | "/api/v1/folders/conflict" | "/api/v1/folders/content" => {
+        "/api/v1/folders/why"
+        | "/api/v1/folders/versions"
+        | "/api/v1/folders/conflict"
+        | "/api/v1/folders/content" => {
             format!("{path}?path=/srv/notes")
         }
         _ => path.replace("{upload}", "1").replace("{key}", "a"),
@@ -247,6 +250,9 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/folders/purge", json!({"folder": "notes"})),
         ("/api/v1/folders/set", json!({"folder": "notes"})),
         ("/api/v1/folders/wait", json!({"folder": "notes"})),
+        ("/api/v1/folders/free", json!({"paths": ["/srv/notes/videos"]})),
+        ("/api/v1/folders/lookup", json!({"paths": ["/srv/notes/*.txt"]})),
+        ("/api/v1/folders/select", json!({"rule": "exclude", "paths": ["/srv/notes/videos"]})),
         ("/api/v1/folders/exclude", json!({"path": "/srv/notes/videos"})),
         ("/api/v1/folders/include", json!({"path": "/srv/notes/videos"})),
         ("/api/v1/folders/move", json!({"folder": "notes", "to": "/mnt/notes"})),

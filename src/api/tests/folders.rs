@@ -121,8 +121,8 @@ async fn each_control_route_sends_its_action() {
         ("purge", &notes, "notes Purge"),
         ("rescan", &json!({"folder": "notes", "verify": true}), "notes Rescan { verify: true }"),
         ("move", &json!({"folder": "notes", "to": "/mnt/n"}), "notes Move(\"/mnt/n\")"),
-        ("exclude", &path, "/srv/notes/a Exclude"),
-        ("include", &path, "/srv/notes/a Include"),
+        ("exclude", &path, "a Exclude"),
+        ("include", &path, "a Include"),
         (
             "set",
             &json!({"folder": "notes", "history_max_bytes": 9}),

@@ -171,12 +171,16 @@ pub enum FolderVerb {
         /// The paths.
         #[command(flatten)]
         paths: SomePaths,
-        /// Remove the unchanged local files that another device confirms to have on its disk
+        /// Also remove the local files that another device has. To free space, prefer folder free
         #[arg(long)]
         free: bool,
     },
     /// Sync paths that are excluded, withheld or on demand
     Include(SomePaths),
+    /// Return paths, or a folder, to on demand: remove the local files that another device has
+    Free(SomePaths),
+    /// Say why a path is synced or is not, and what to do
+    Why(SomePaths),
     /// Delete stored versions from this device's history; this cannot be undone
     Purge {
         /// On an encrypted replica: delete the replaced versions that arrived after this time
@@ -272,7 +276,7 @@ pub struct OneFolder {
 /// The arguments of a command that acts on paths in folders.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub struct SomePaths {
-    /// Files or directories in a folder
+    /// Files or directories in a folder, or quoted patterns
     #[arg(value_name = "PATH", required = true)]
     pub paths: Vec<PathBuf>,
     /// Print JSON (one object for each path)

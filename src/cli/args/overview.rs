@@ -26,8 +26,8 @@ const ALL: [Group; 10] = [
 ];
 
 const FOLDER: [Group; 7] = [
-    ("Sync", "add share accept list wait leave"),
-    ("Keep only a part here", "ls cat include exclude"),
+    ("Sync", "add share accept list wait why leave"),
+    ("Keep only a part here", "ls cat include free exclude"),
     ("Conflicts and history", "conflicts resolve log versions restore purge"),
     ("Access", "members unshare decline ticket join"),
     ("Held changes and alerts", "confirm revert dismiss"),

@@ -5,9 +5,11 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::naming::{absolute, inside, name_or_path};
-use crate::api::folders::{Folder, FolderListing};
+use super::matching;
+use super::naming::{inside, path_or_name};
+use crate::api::folders::FolderListing;
 use crate::api::op;
+use crate::api::operation::Request;
 use crate::cli::args::{ListArgs, ListOrder};
 use crate::cli::client::{Client, Download};
 use crate::cli::error::{CliError, Exit};
@@ -44,14 +46,15 @@ pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), 
     let Some(path) = path.as_ref().filter(|path| !is_status(path)) else {
         return queries::folders(client, path.as_deref(), *show, style);
     };
-    let named = || match path.contains('/') {
-        true => absolute(&inside(client, &expand_home(path.into()))?),
-        false => name_or_path(client, path),
+    let is_name = known.folders.iter().any(|folder| folder.name == *path);
+    let named = if is_name || offer.is_some() {
+        path.clone()
+    } else {
+        inside(&known, &expand_home(path.into()))?
     };
-    let folder = offer.is_none().then(named).transpose()?;
-    let page = |after: Option<&String>| {
+    let page = |named: &str, after: Option<&String>| {
         let request = op::folder_listing()
-            .with_some("folder", folder.as_ref())
+            .with_some("folder", offer.is_none().then_some(named))
             .with_some("offer", offer.map(|(id, _)| id))
             .with_some("dir", offer.map(|(_, dir)| dir))
             .with_some("search", find.as_ref())
@@ -59,20 +62,30 @@ pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), 
             .with_some("after", after);
         client.call(&request.with("limit", PAGE))
     };
-    let is_root = |known: &Folder| {
-        folder.as_ref().is_some_and(|path| Path::new(path) == Path::new(&known.path))
-    };
-    let mut listing: FolderListing = match page(None) {
+    let is_root = known.folders.iter().any(|known| Path::new(&named) == Path::new(&known.path));
+    let first = |named: &str| match page(named, None) {
         // The status explains a folder that cannot be listed, or is unknown.
         Err(error)
-            if find.is_none()
-                && (known.folders.iter().any(is_root)
-                    || error.in_short().contains("there is no folder")) =>
+            if find.is_none() && (is_root || error.in_short().contains("there is no folder")) =>
         {
-            return queries::folders(client, Some(path), *show, style);
+            Ok(None)
         }
-        first => first?,
+        first => first.map(Some),
     };
+    matching::read(client, &named, first, |named, first| match first {
+        Some(first) => print_listing(first, |after| page(named, after), &all.text, args, style),
+        None => queries::folders(client, Some(path), *show, style),
+    })
+}
+
+/// Prints all pages. `folders`: the JSON of `folder list`.
+fn print_listing(
+    mut listing: FolderListing,
+    page: impl Fn(Option<&String>) -> Result<FolderListing, CliError>,
+    folders: &str,
+    ListArgs { find, sort, show, .. }: &ListArgs,
+    style: TerminalStyle,
+) -> Result<(), CliError> {
     while listing.next.is_some() && listing.entries.len() < ENTRIES_MAX {
         let FolderListing { entries, next, unasked, .. } = page(listing.next.as_ref())?;
         listing.entries.extend(entries);
@@ -84,7 +97,7 @@ pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), 
         return print(&pretty(&serde_json::json!(listing)));
     } else if show.json {
         // Scripts for older versions find the fields of `folder list`, too.
-        let mut json: Value = serde_json::from_str(&all.text).unwrap_or_default();
+        let mut json: Value = serde_json::from_str(folders).unwrap_or_default();
         if let (Some(json), Value::Object(more)) =
             (json.as_object_mut(), serde_json::json!(listing))
         {
@@ -101,10 +114,19 @@ pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), 
 }
 
 pub fn cat(client: &Client, path: &Path, version: Option<u32>) -> Result<(), CliError> {
-    let path = absolute(&inside(client, path)?)?;
-    let content = version.map(|number| content_of(client, &path, number)).transpose()?;
-    let request = op::folder_content().with("path", &path).with_some("content", content.flatten());
-    let Download { mut body, bytes, mark } = client.download(&request, None)?;
+    let open = |path: &str| {
+        let content = version.map(|number| content_of(client, path, number)).transpose()?;
+        let request =
+            op::folder_content().with("path", path).with_some("content", content.flatten());
+        Ok((client.download(&request, None)?, request))
+    };
+    matching::read(client, &path_or_name(client, path)?, open, |_, (first, request)| {
+        copy_out(client, first, &request)
+    })
+}
+
+fn copy_out(client: &Client, first: Download, request: &Request<()>) -> Result<(), CliError> {
+    let Download { mut body, bytes, mark } = first;
     let (mut stdout, mut chunk) = (io::stdout().lock(), vec![0; CHUNK_BYTES]);
     let (mut done, mut resumed_at) = (0, 0);
     while done < bytes {
@@ -117,7 +139,7 @@ pub fn cat(client: &Client, path: &Path, version: Option<u32>) -> Result<(), Cli
             }
             // Only a new request can say why the last one has ended.
             _ if done == resumed_at => "the transfer has broken off".to_owned(),
-            _ => match client.download(&request, Some(done)) {
+            _ => match client.download(request, Some(done)) {
                 Ok(rest) if rest.mark == mark => {
                     (body, resumed_at) = (rest.body, done);
                     continue;

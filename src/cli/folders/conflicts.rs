@@ -1,7 +1,7 @@
 //! `folder conflicts` and `folder resolve`.
 
 use super::call_and_print;
-use super::naming::{absolute, around, list};
+use super::naming::{around, list};
 use crate::api::folders::{AskResolve, Folder, Keep, Leftovers, LostVersion};
 use crate::api::op;
 use crate::api::shapes::Shaped;
@@ -48,7 +48,7 @@ pub fn conflicts(
 }
 
 pub fn resolve(client: &Client, args: &ResolveArgs) -> Result<(), CliError> {
-    let path = absolute(&args.path)?;
+    let path = super::matching::one(client, &args.path)?;
     let keep = match args.keep {
         Some(ConflictSide::Current) => Keep::Current,
         Some(ConflictSide::Copy) => Keep::Copy,

@@ -25,8 +25,10 @@ pub fn versions(
     json: bool,
     style: TerminalStyle,
 ) -> Result<(), CliError> {
-    let request = op::folder_versions().with("path", path_or_name(client, path)?);
-    call_and_print(client, &request, json, |all| table::versions(all, &local_zone(), style))?;
+    for path in super::matching::all(client, path)? {
+        let request = op::folder_versions().with("path", path);
+        call_and_print(client, &request, json, |all| table::versions(all, &local_zone(), style))?;
+    }
     Ok(())
 }
 
@@ -44,6 +46,8 @@ pub fn log(
 }
 
 pub fn restore(client: &Client, args: &RestoreArgs) -> Result<(), CliError> {
+    // All paths are restored to one moment.
+    let at_ms = args.at.as_deref().map(time_ms).transpose()?;
     let has_found = match &args.path {
         Some(path) if args.from_read_only => {
             return super::control::restore_from_read_only(
@@ -52,7 +56,14 @@ pub fn restore(client: &Client, args: &RestoreArgs) -> Result<(), CliError> {
                 args.json,
             );
         }
-        Some(path) => restore_path(client, path_or_name(client, path)?, "", args)?,
+        Some(path) => {
+            let mut has_found = false;
+            let paths = super::matching::all(client, path)?.into_iter();
+            CliError::gravest(paths.map(|path| {
+                restore_path(client, path, "", at_ms, args).map(|found| has_found |= found)
+            }))?;
+            has_found
+        }
         None => restore_all(client, args)?,
     };
     if !has_found {
@@ -72,7 +83,7 @@ fn restore_all(client: &Client, args: &RestoreArgs) -> Result<bool, CliError> {
     let mut result = Ok(false);
     for folder in folders {
         let heading = format!("{}:\n", escape(&folder.name));
-        result = match restore_path(client, folder.path, &heading, args) {
+        result = match restore_path(client, folder.path, &heading, None, args) {
             Ok(has_found) => result.map(|earlier| earlier || has_found),
             // One folder that fails must not keep the others from being restored.
             Err(error) => Err(CliError::silent(error.report())),
@@ -86,13 +97,14 @@ fn restore_path(
     client: &Client,
     path: String,
     heading: &str,
+    at_ms: Option<u64>,
     args: &RestoreArgs,
 ) -> Result<bool, CliError> {
     let ask = AskRestore {
         path,
         removed: args.removed,
         version: args.version,
-        at_ms: args.at.as_deref().map(time_ms).transpose()?,
+        at_ms,
         to: args.to.as_deref().map(absolute).transpose()?,
         dry_run: args.dry_run,
     };

@@ -5,6 +5,7 @@ mod conflicts;
 mod control;
 mod history;
 pub mod last_copies;
+mod matching;
 mod membership;
 mod naming;
 mod recover;
@@ -13,6 +14,7 @@ mod selection;
 mod sharing;
 mod time;
 mod wait;
+mod why;
 
 pub use conflicts::conflicts_in;
 pub use naming::lookup;
@@ -74,6 +76,8 @@ pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<
         FolderVerb::Dismiss(one) => control::dismiss(&client()?, one),
         FolderVerb::Move { one, dir } => control::relocate(&client()?, one, dir),
         FolderVerb::Exclude { paths, free } => selection::exclude(&client()?, paths, *free),
+        FolderVerb::Free(paths) => selection::free(&client()?, paths),
+        FolderVerb::Why(paths) => why::why(&client()?, paths),
         FolderVerb::Include(paths) => selection::include(&client()?, paths),
         FolderVerb::Purge { folder, since: Some(since), yes, json } => {
             replicas::purge(&client()?, folder, since, *yes, *json)

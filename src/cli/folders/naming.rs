@@ -63,44 +63,46 @@ pub fn whole(client: &Client, text: &str) -> Result<Folder, CliError> {
 /// The API's text for a folder's name, or else for a path, which need not exist.
 pub fn name_or_path(client: &Client, text: &str) -> Result<String, CliError> {
     let is_name = list(client)?.iter().any(|folder| folder.name == text);
-    if is_name { Ok(text.to_owned()) } else { absolute(&expand_home(text.into())) }
-}
-
-/// The API's text for a path, which need not exist. A folder's name stands for its root, unless the path is in a folder.
-pub fn path_or_name(client: &Client, path: &Path) -> Result<String, CliError> {
-    let Some(name) = path.to_str().filter(|text| !text.contains(is_separator)) else {
-        return absolute(path);
-    };
-    let folders = list(client)?;
-    let is_inside = spellings(path).iter().any(|at| find(&folders, &at.to_string_lossy()).is_ok());
-    match find(&folders, name) {
-        Ok(folder) if !is_inside => Ok(folder.path.clone()),
-        _ => absolute(path),
+    if is_name {
+        Ok(text.to_owned())
+    } else {
+        super::matching::one(client, &expand_home(text.into()))
     }
 }
 
-/// The path that the user means. `NAME/PATH` is in the folder with that name, unless NAME is here
-/// or the working directory is in a folder.
-pub fn inside(client: &Client, path: &Path) -> Result<PathBuf, CliError> {
+/// The API's text for a path, which need not exist. Unless the working directory is in a folder, a
+/// folder's name stands for its root, and so it does in `NAME/PATH` unless NAME is here.
+pub fn inside(all: &Folders, path: &Path) -> Result<String, CliError> {
     let mut parts = path.components();
+    let Some(Component::Normal(name)) = parts.next() else { return absolute(path) };
+    let text = name.to_string_lossy();
+    let folder = find(&all.folders, &text).ok();
+    let is_offer = all.offers.iter().any(|offer| offer.name == text);
     let has_slash = path.to_string_lossy().contains(is_separator);
-    let Some(Component::Normal(name)) = parts.next().filter(|_| has_slash) else {
-        return Ok(path.to_owned());
-    };
-    let Folders { folders, offers, .. } = client.call(&op::folders())?;
-    let is_here = !is_missing(Path::new(name))
-        || spellings(Path::new(".")).iter().any(|at| find(&folders, &at.to_string_lossy()).is_ok());
-    let name = name.to_string_lossy();
-    match find(&folders, &name) {
-        _ if is_here => Ok(path.to_owned()),
-        Ok(folder) => Ok(Path::new(&folder.path).join(parts)),
-        Err(_) if offers.iter().any(|offer| offer.name == name) => {
-            let remedy = format!("{KITH} folder accept {} --on-demand", in_shell(&name));
-            let what = format!("cannot use {}", path.display());
-            Err(CliError::new(Exit::Failed, what, "the folder is only offered".into(), &remedy))
-        }
-        Err(_) => Ok(path.to_owned()),
+    if folder.is_none() && !is_offer
+        || has_slash && !is_missing(Path::new(name))
+        || spellings(Path::new(name))
+            .iter()
+            .any(|at| find(&all.folders, &at.to_string_lossy()).is_ok())
+    {
+        return absolute(path);
     }
+    let Some(folder) = folder else {
+        let remedy = format!("{KITH} folder accept {} --on-demand", in_shell(&text));
+        let what = format!("cannot use {}", path.display());
+        return Err(CliError::new(
+            Exit::Failed,
+            what,
+            "the folder is only offered".into(),
+            &remedy,
+        ));
+    };
+    absolute(&Path::new(&folder.path).components().chain(parts).collect::<PathBuf>())
+}
+
+/// The same for a single path.
+pub fn path_or_name(client: &Client, path: &Path) -> Result<String, CliError> {
+    if path.is_absolute() { absolute(path) } else { inside(&client.call(&op::folders())?, path) }
 }
 
 /// The folder, and whether the text names its root.

@@ -1,47 +1,165 @@
-//! `folder include` and `folder exclude`.
+//! `folder include`, `exclude` and `free`.
 
-use std::path::Path;
+use std::collections::BTreeMap;
 
 use super::call_and_print;
-use super::naming::{absolute, inside, is_missing};
-use crate::api::folders::{AskExclude, AskFolderPath, Excluded, FolderListing};
+use super::matching::{look_up, targets};
+use super::naming::is_missing;
+use crate::api::folders::{
+    AskExclude, AskFolderPath, AskFree, AskSelect, Excluded, FolderListing, Freed, SelectRule,
+};
 use crate::api::op;
+use crate::api::shapes::Shaped;
 use crate::cli::args::SomePaths;
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
+use crate::cli::queries::pretty;
 use crate::cli::table::{self, sentence};
+use crate::cli::terminal_style::print;
 use crate::text::program::KITH;
-use crate::text::{quantity, size};
+use crate::text::{first_few, quantity, size};
 
-/// Acts on each path, also after a failure. Returns the last error, and prints the others.
-fn for_each(
+/// Up to this many included paths are each listed, to tell their size.
+const SIZED_MAX: usize = 16;
+
+/// Acts on the paths of each folder together, also after a failure.
+fn for_each_folder(
     client: &Client,
     args: &SomePaths,
-    mut act: impl FnMut(&Path, String) -> Result<(), CliError>,
+    mut act: impl FnMut(Vec<String>) -> Result<(), CliError>,
 ) -> Result<(), CliError> {
-    let mut result = Ok(());
-    for path in &args.paths {
-        if let Err(error) = inside(client, path).and_then(|path| act(&path, absolute(&path)?))
-            && let Err(earlier) = std::mem::replace(&mut result, Err(error))
-        {
-            print_note(&earlier.in_short());
-        }
+    let mut folders: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    let mut results = Vec::new();
+    for found in look_up(client, &args.paths, false)? {
+        results.push(targets(&found).map(|paths| {
+            folders.entry(found.folder.unwrap_or(found.path)).or_default().extend(paths)
+        }));
     }
-    result
+    results.extend(folders.into_values().map(&mut act));
+    CliError::gravest(results.into_iter())
+}
+
+/// The result for each path. A single one takes the routes that older daemons have, too.
+fn select(
+    client: &Client,
+    rule: SelectRule,
+    paths: &[String],
+) -> Result<Vec<Result<Excluded, CliError>>, CliError> {
+    if let [path] = paths {
+        let path = path.clone();
+        return Ok(vec![match rule {
+            SelectRule::Include => client
+                .call(&op::include_folder(&AskFolderPath { path }))
+                .map(|result| Excluded { result, copies: Vec::new(), freed: None }),
+            _ => client.call(&op::exclude_folder(&AskExclude {
+                path,
+                free: rule == SelectRule::ExcludeAndFree,
+            })),
+        }]);
+    }
+    let all = client.call(&op::select_paths(&AskSelect { rule, paths: paths.to_vec() }))?.paths;
+    Ok(Vec::from_iter(all.into_iter().map(|one| {
+        one.done.ok_or_else(|| {
+            CliError::new(
+                Exit::Failed,
+                rule.failure(&one.path),
+                one.refused.unwrap_or_default(),
+                "",
+            )
+        })
+    })))
+}
+
+fn json(body: &impl serde::Serialize) -> String {
+    pretty(&serde_json::json!(Shaped::new(body)))
 }
 
 pub fn include(client: &Client, args: &SomePaths) -> Result<(), CliError> {
-    for_each(client, args, |_, path| {
-        let request = op::folder_listing().with("folder", &path).with("to", &path).with("limit", 1);
-        let listing = (!args.json).then(|| client.call(&request));
-        let ask = AskFolderPath { path };
-        let describe = |_: &_| {
-            let more = listing.map(expected).unwrap_or_default();
-            sentence(&format!("{} is synced from now on{more}", ask.path)) + "\n"
-        };
-        call_and_print(client, &op::include_folder(&ask), args.json, describe).map(drop)
+    for_each_folder(client, args, |paths| {
+        let sizes = Vec::from_iter(paths.iter().map(|path| {
+            let request =
+                op::folder_listing().with("folder", path).with("to", path).with("limit", 1);
+            if args.json || paths.len() > SIZED_MAX {
+                String::new()
+            } else {
+                expected(client.call(&request))
+            }
+        }));
+        let results = select(client, SelectRule::Include, &paths)?;
+        CliError::gravest(paths.iter().zip(sizes).zip(results).map(|((path, size), done)| {
+            let done = done?.result;
+            print(&if args.json {
+                json(&done)
+            } else {
+                sentence(&format!("{path} is synced from now on{size}")) + "\n"
+            })
+        }))
     })
+}
+
+pub fn exclude(client: &Client, args: &SomePaths, free: bool) -> Result<(), CliError> {
+    if free && !args.json {
+        print_note(&format!(
+            "files that you save in an excluded path are not synced; to only free space, use {KITH} folder free"
+        ));
+        announce_freeing();
+    }
+    let rule = if free { SelectRule::ExcludeAndFree } else { SelectRule::Exclude };
+    for_each_folder(client, args, |paths| {
+        let missing = Vec::from_iter(paths.iter().map(|path| is_missing(path.as_ref())));
+        let results = select(client, rule, &paths)?;
+        CliError::gravest(paths.iter().zip(missing).zip(results).map(|((path, is_missing), done)| {
+let done = done?;
+let printed = print(&if args.json { json(&done) } else { excluded(&done, path, is_missing) });
+let what = format!("{path} is excluded, but not all of it is freed");
+let remedy = format!("if they should be synced, use {KITH} folder include PATH, and free them after {KITH} folder wait");
+done.freed.iter().try_for_each(|freed| verdict(freed, freed.kept_files, &what, &remedy)).and(printed)
+}))
+    })
+}
+
+pub fn free(client: &Client, args: &SomePaths) -> Result<(), CliError> {
+    if !args.json {
+        announce_freeing();
+    }
+    for_each_folder(client, args, |paths| {
+        let named = first_few(&paths);
+        let freed =
+            call_and_print(client, &op::free_paths(&AskFree { paths }), args.json, table::freed)?;
+        let remedy = format!("they are synced as before; run this again after {KITH} folder wait");
+        verdict(
+            &freed,
+            freed.kept_files - freed.left_out_files,
+            &format!("not all of {named} is freed"),
+            &remedy,
+        )
+        .map_err(|error| error.in_json(args.json))?;
+        if args.json {
+            Ok(())
+        } else {
+            print(
+                &(sentence(&format!(
+                    "on demand from now on, and what you save there is synced: {named}"
+                )) + "\n"),
+            )
+        }
+    })
+}
+
+fn announce_freeing() {
+    print_note(&format!(
+        "freeing goes on if you interrupt this command; {KITH} folder pause FOLDER stops it"
+    ));
+}
+
+fn verdict(freed: &Freed, kept: u64, what: &str, remedy: &str) -> Result<(), CliError> {
+    let (why, remedy) = match &freed.stopped {
+        Some(why) => (why.clone(), "run the command again later"),
+        None if kept == 0 => return Ok(()),
+        None => (format!("{} must stay", quantity(kept, "file")), remedy),
+    };
+    Err(CliError::new(Exit::Failed, what, why, remedy))
 }
 
 /// What an included path brings, as the end of a sentence.
@@ -56,33 +174,6 @@ fn expected(listing: Result<FolderListing, CliError>) -> String {
         Some(free) => format!("; it needs {}, but only {} are free", size(bytes), size(free)),
         None => format!("; at least {} will be downloaded", size(bytes)),
     }
-}
-
-pub fn exclude(client: &Client, args: &SomePaths, free: bool) -> Result<(), CliError> {
-    if free && !args.json {
-        print_note(&format!(
-            "freeing goes on if you interrupt this command; {KITH} folder pause FOLDER stops it"
-        ));
-    }
-    for_each(client, args, |local, path| {
-        let ask = AskExclude { path, free };
-        let was_missing = is_missing(local);
-        let describe = |done: &Excluded| excluded(done, &ask.path, was_missing);
-        let done = call_and_print(client, &op::exclude_folder(&ask), args.json, describe)?;
-        let Some(freed) = done.freed else { return Ok(()) };
-        let (why, remedy) = match freed.stopped {
-            Some(why) => (why, "run the command again later".to_owned()),
-            None if freed.kept_files == 0 => return Ok(()),
-            None => (
-                format!("{} must stay", quantity(freed.kept_files, "file")),
-                format!(
-                    "if they should be synced, use {KITH} folder include PATH, and free them after {KITH} folder wait"
-                ),
-            ),
-        };
-        let what = format!("{} is excluded, but not all of it is freed", ask.path);
-        Err(CliError::new(Exit::Failed, what, why, &remedy))
-    })
 }
 
 fn excluded(done: &Excluded, path: &str, is_missing: bool) -> String {

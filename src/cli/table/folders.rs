@@ -114,6 +114,7 @@ pub fn folder_details(
         ("busy", &folder.busy),
         ("excluded", &folder.excluded),
         ("included", &folder.included),
+        ("on demand", &folder.freed),
         ("withheld", &folder.withheld),
     ];
     for (word, paths) in lists {

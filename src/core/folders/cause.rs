@@ -22,6 +22,8 @@ pub enum Cause {
     Deleted,
     #[error("it was moved to another path, which is published")]
     Moved,
+    #[error("it was freed, because another device has confirmed its copy")]
+    Freed,
     #[error("it is as it was last synced")]
     Undone,
     #[error("it is published as a file of unknown origin, which replaces no other version")]

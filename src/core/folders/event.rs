@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::browsing::{BrowseError, DiskResult, DiskTask, Outcome, Request};
 use super::cause::Cause;
 use super::entry::{Content, Kind};
+use super::filter::PathState;
 use super::frame::FolderFrame;
 use super::history::{Cursor, Fate, Page};
 use super::holder::Holder;
@@ -562,12 +563,12 @@ pub enum Effect {
         /// The [`Conditions::epoch`] that the core knows.
         epoch: u64,
     },
-    /// Exclude a path, because an excluded one was renamed to it. `Conditions` follows.
-    Exclude {
+    /// Give renamed paths their rules, in this order. `Conditions` follows.
+    Select {
         /// The folder.
         folder: FolderId,
-        /// The path.
-        path: FolderPath,
+        /// The paths, and what each becomes.
+        rules: Vec<(String, PathState)>,
     },
     /// Change the index on the disk. If what is at the path changes, the history gets a record of the old state.
     Save {

@@ -1,6 +1,7 @@
 //! Which paths of a folder this node neither publishes nor fetches.
 
 mod files;
+mod ignorer;
 mod litter;
 mod marks;
 mod patterns;
@@ -14,6 +15,8 @@ use encoding_rs::Encoding;
 use serde::{Deserialize, Serialize};
 
 pub use self::files::{RuleFiles, Versions};
+use self::ignorer::Deciding;
+pub use self::ignorer::Ignorer;
 pub use self::litter::{is_cache, is_git_lock};
 pub use self::marks::{Mark, Marks};
 use self::patterns::Patterns;
@@ -204,22 +207,29 @@ impl RuleTree {
     /// Whether the rules ignore the path itself; none if they leave that open. The nearest file with a matching pattern
     /// decides, and git's files only if none of kith's does. Of several versions, the one that ignores counts.
     fn verdict(&self, path: &str, directory: bool) -> Option<bool> {
+        self.deciding(path, directory).map(|rule| rule.is_some())
+    }
+
+    /// The same, with the version that ignores the path.
+    fn deciding<'a>(&'a self, path: &'a str, directory: bool) -> Option<Option<Deciding<'a>>> {
         // Git applies no rule to its own files.
-        let git = (!self.git.is_empty() && !is_in_git(path)).then_some(&self.git);
-        for layer in [&self.kith].into_iter().chain(git).filter(|layer| !layer.is_empty()) {
+        let git = (!self.git.is_empty() && !is_in_git(path)).then_some((GIT_RULES_FILE, &self.git));
+        for (name, layer) in
+            [(RULES_FILE, &self.kith)].into_iter().chain(git).filter(|(_, layer)| !layer.is_empty())
+        {
             for base in above(path).chain([""]) {
                 let Some(versions) = layer.get(base) else { continue };
                 let relative = real_path(path[base.len()..].trim_start_matches('/'));
                 let mut included = true;
-                for rules in versions {
+                for (age, rules) in versions.iter().enumerate() {
                     match rules.patterns.verdict(&relative, directory) {
-                        Some(true) => return Some(true),
+                        Some(true) => return Some(Some(Deciding { base, name, rules, age })),
                         Some(false) => {}
                         None => included = false,
                     }
                 }
                 if included {
-                    return Some(false);
+                    return Some(None);
                 }
             }
         }
@@ -340,14 +350,8 @@ impl Filter {
     /// Whether a file is sure to be left out below both of two directories, or below neither.
     pub fn is_alike_below(&self, one: &str, other: &str) -> bool {
         let has_exceptions = |directory: &str| {
-            let private = paths_below(&self.private, &directory.to_ascii_lowercase());
-            let rules = [&self.selection.excluded, &self.selection.included];
-            rules
-                .into_iter()
-                .flat_map(|all| paths_below(all, directory))
-                .chain(private)
-                .next()
-                .is_some()
+            let mut private = paths_below(&self.private, &directory.to_ascii_lowercase());
+            private.next().is_some() || self.selection.rules_below(directory).next().is_some()
         };
         !has_exceptions(one) && !has_exceptions(other) && self.rules.is_alike_below(one, other)
     }
@@ -365,12 +369,15 @@ impl Filter {
 }
 
 /// Whether a path is one of these, or lies below one.
-pub(super) fn is_covered(path: &str, paths: &BTreeSet<String>) -> bool {
-    !paths.is_empty() && (paths.contains(path) || above(path).any(|above| paths.contains(above)))
+pub fn is_covered(path: &str, paths: &BTreeSet<String>) -> bool {
+    !paths.is_empty() && [path, ""].into_iter().chain(above(path)).any(|at| paths.contains(at))
 }
 
 /// Those of the paths that lie below a directory.
 pub(super) fn paths_below<'a>(paths: &'a BTreeSet<String>, directory: &str) -> Range<'a, String> {
+    if directory.is_empty() {
+        return paths.range::<String, _>(..);
+    }
     // In the order of paths, `0` follows `/`.
     paths.range(format!("{directory}/")..format!("{directory}0"))
 }

@@ -18,6 +18,7 @@ pub mod copies;
 pub mod delta;
 pub mod entry;
 pub mod event;
+pub mod explanation;
 mod farewells;
 pub mod filter;
 mod folder;
@@ -58,10 +59,11 @@ mod version;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use self::browsing::Browsing;
+use self::browsing::{Browsing, DiskResult};
 pub use self::conflict::{conflict_path, is_conflict, winner_of};
 use self::contact::{Sighting, Urgency};
 use self::event::{Effect, Event, FilePart, Limits, OpenFolder, Reader};
+use self::explanation::{Explanation, OnDisk};
 use self::farewells::Farewells;
 pub use self::filter::OWN_DIRECTORY;
 pub use self::folder::{CONFLICT_COPIES_MAX, PATHS_MAX, SMALL_BYTES, TOMBSTONES_MAX, WANTS_MAX};
@@ -186,6 +188,22 @@ impl Folders {
             .values()
             .map(|folder| folder.status().row(now, self.calendar.unix_ms(now)))
             .collect()
+    }
+
+    /// Why a path is synced or is not; none if its folder is not open.
+    pub fn explain(
+        &self,
+        folder: &FolderId,
+        path: &str,
+        disk: &OnDisk,
+        now: Time,
+    ) -> Option<Explanation> {
+        Some(self.folders.get(folder)?.status().explain(
+            path,
+            disk,
+            now,
+            self.calendar.unix_ms(now),
+        ))
     }
 
     /// The folders with files that have changed recently, and whose next version may wait.
@@ -323,6 +341,12 @@ impl Folders {
                 out.extend(begun.err().map(|why| Effect::Browsed { job, outcome: Err(why) }));
             }
             Event::DiskAnswered { number, result } => {
+                if let Ok(DiskResult::Defer(folder, conditions)) = &result {
+                    self.route(
+                        Event::Conditions { folder: *folder, conditions: conditions.clone() },
+                        out,
+                    );
+                }
                 let around = &surroundings!(self);
                 if let Some((id, damaged)) =
                     self.browsing.disk_answered(number, result, around, out)
@@ -388,7 +412,10 @@ impl Folders {
                 }
             }
             Event::Found { folder, scan, found } => {
-                self.tell(folder, out, |folder, turn| folder.found_all(scan, found, turn))
+                let is_freeing = self.browsing.is_removing(&folder);
+                self.tell(folder, out, |folder, turn| {
+                    folder.found_all(scan, found, is_freeing, turn)
+                })
             }
             Event::Scanned { folder, scan, report } => {
                 self.tell(folder, out, |folder, turn| folder.scanned(scan, report, turn))
@@ -686,7 +713,13 @@ impl Folders {
         }
         self.sending = self.folders.values().filter(|folder| folder.is_sending()).count();
         // Somebody waits for a read, so its requests come before those of the folders.
-        self.browsing.settle(&surroundings!(self), &mut self.rng, &mut self.requests, out);
+        let releases =
+            self.browsing.settle(&surroundings!(self), &mut self.rng, &mut self.requests, out);
+        for (id, release) in releases {
+            self.tell(id, out, |folder, turn| folder.release(release, turn));
+            // Freed files lose their entries, and with them versions that this run has made.
+            self.renew_author(0);
+        }
         self.on_all(out, Folder::settle);
         self.requests.flush(self.now, out);
         self.ask_replicas(out);

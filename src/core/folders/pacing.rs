@@ -171,6 +171,12 @@ impl Pacing {
         self.streaks.iter().filter(|(_, streak)| streak.waiting.is_some()).map(|(path, _)| path)
     }
 
+    /// Until when the change of a file waits at most, if one does.
+    pub fn due(&self, path: &str) -> Option<Time> {
+        let streak = self.streaks.get(path).filter(|streak| streak.waiting.is_some())?;
+        Some(streak.read_at + streak.interval)
+    }
+
     /// Whether any file has changed recently.
     pub fn is_active(&self) -> bool {
         !self.streaks.is_empty()

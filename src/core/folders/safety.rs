@@ -14,11 +14,23 @@ pub struct Safety {
     pub only_here_since_ms: Option<u64>,
     /// At most 100 of their paths. During a large transfer, there may be more paths than files.
     pub only_here_paths: Vec<String>,
+    /// How many of the files are in paths that were excluded to free their space.
+    pub excluded: u64,
     /// The encrypted replicas.
     pub backups: Vec<Backup>,
 }
 
 impl Safety {
+    /// Adds the files in a path that was excluded to free its space.
+    pub fn add_excluded(&mut self, more: &Safety) {
+        self.excluded += more.only_here;
+        self.only_here += more.only_here;
+        self.only_here_since_ms =
+            self.only_here_since_ms.into_iter().chain(more.only_here_since_ms).min();
+        self.only_here_paths.extend_from_slice(&more.only_here_paths);
+        self.only_here_paths.truncate(PATHS_SHOWN);
+    }
+
     /// Adds the first files whose latest version has not been read.
     pub(super) fn add_unread<'a>(&mut self, paths: impl Iterator<Item = &'a str>) {
         for path in paths.take(PATHS_SHOWN) {

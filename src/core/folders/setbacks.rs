@@ -114,13 +114,16 @@ impl Setbacks {
 
     /// Whether the last scan of anything in a directory has failed.
     pub fn has_failed_within(&self, directory: &str) -> bool {
-        self.unreadable
-            .0
-            .keys()
-            .any(|path| is_within(path, directory) || is_within(directory, path))
+        self.failure_within(directory).is_some()
     }
 
-    /// Whether that lasts.
+    /// The first such path, and the reason.
+    pub fn failure_within(&self, directory: &str) -> Option<(&str, &str)> {
+        let mut all = self.unreadable.0.iter().map(|(path, streak)| (&**path, &*streak.why));
+        all.find(|(path, _)| is_within(path, directory) || is_within(directory, path))
+    }
+
+    /// Whether such a failure lasts.
     pub fn is_unreadable_within(&self, directory: &str) -> bool {
         let mut all = self.unreadable.lasting(UNREADABLE_AFTER);
         all.any(|(path, _)| is_within(path, directory) || is_within(directory, path))

@@ -127,6 +127,11 @@ impl FolderFacts {
         }));
         let (why, remedy) = if self.row.receive_only && self.row.local.count > 0 {
             ("because this copy is receive-only".into(), "copy the files elsewhere, and revert it")
+        } else if safety.excluded == safety.only_here {
+            (
+                "because their path was excluded to free space".into(),
+                "include the path, or exclude it again without --free to keep them private",
+            )
         } else if self.row.paused {
             ("because the folder is paused".into(), "resume it")
         } else if names.is_empty() {
@@ -146,7 +151,7 @@ impl FolderFacts {
             since_ms: safety.only_here_since_ms,
             count: safety.only_here,
             may_pass: self.is_starting() || members.iter().any(is_catching_up),
-            depends_on: self.member_ids().collect(),
+            depends_on: self.member_ids().filter(|_| safety.excluded == 0).collect(),
             ..self.about(Kind::OnlyHere, facts.view.me)
         })
     }

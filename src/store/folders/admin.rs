@@ -11,7 +11,7 @@ use super::root::holds_state;
 use super::site::{Options, Site, locked};
 use super::tables::{Folder, Item};
 use crate::folders::filter::{Ignoring, Selection};
-use crate::folders::index::{FolderPath, above, is_within};
+use crate::folders::index::FolderPath;
 use crate::folders::scan::Conditions;
 use crate::folders::state::{FolderState, Health};
 use crate::folders::status::Stop;
@@ -94,8 +94,15 @@ pub enum AddError {
     /// A directory above the path is withheld.
     #[error("{0} is kept private as a whole; include that first")]
     WithheldAbove(String),
+    /// Freeing the path would publish its files.
+    #[error(
+        "{0} is excluded or private, and its files here would be sent; include it first, or use exclude --free"
+    )]
+    WouldPublish(String),
     /// Too many paths are excluded.
-    #[error("the limit of {EXCLUDED_MAX} excluded and included paths is reached")]
+    #[error(
+        "the limit of {EXCLUDED_MAX} excluded, included and freed paths is reached; name their directory instead"
+    )]
     TooManyExcluded,
     /// The list of folders cannot be written.
     #[error(transparent)]
@@ -379,44 +386,6 @@ impl FolderStore {
         change: impl FnOnce(&mut Ignoring),
     ) -> Result<Arc<Conditions>, AddError> {
         Ok(self.existing(id)?.set_ignoring(change)?)
-    }
-
-    /// Stops syncing a path on this machine.
-    pub fn exclude(&self, id: &FolderId, path: &str) -> Result<Arc<Conditions>, AddError> {
-        if path.is_empty() {
-            return Err(AddError::WholeFolder);
-        }
-        if self.options(id).selection.len() >= EXCLUDED_MAX {
-            return Err(AddError::TooManyExcluded);
-        }
-        let site = self.existing(id)?;
-        // A paused folder takes the path out of its index only later.
-        site.count_exclusion();
-        self.set_options(id, |options| options.selection.exclude(path))?;
-        Ok(site.follow_exclusion(path)?)
-    }
-
-    /// Syncs all at and below a path, even if it is excluded, withheld or on demand.
-    pub fn include(&self, id: &FolderId, path: &str) -> Result<Arc<Conditions>, AddError> {
-        let site = self.existing(id)?;
-        let withheld = locked(&site.guard).saved.withheld.clone();
-        if let Some(above) = above(path).find(|above| withheld.contains(*above)) {
-            return Err(AddError::WithheldAbove(above.to_owned()));
-        }
-        let mut selection = self.options(id).selection;
-        let conditions = locked(&site.guard).conditions();
-        let filter = &conditions.filter;
-        let is_ignored = filter.rules_out(path, false) && filter.rules_out(path, true);
-        let has_rule = withheld.iter().chain(&selection.excluded).any(|at| is_within(at, path));
-        if !has_rule && (is_ignored || selection.keeps_whole(path)) {
-            return Err(AddError::NotExcluded);
-        }
-        selection.include(path);
-        if selection.len() > EXCLUDED_MAX {
-            return Err(AddError::TooManyExcluded);
-        }
-        self.set_options(id, |options| options.selection.include(path))?;
-        Ok(site.follow_inclusion(path)?)
     }
 }
 

@@ -35,15 +35,18 @@ impl FolderStore {
             DiskTask::Check(files, tag) => {
                 DiskResult::Check(freeing::check(&open_root(&site)?, files, *tag)?)
             }
-            DiskTask::Inventory { path, after, tag } => {
-                DiskResult::Inventory(freeing::inventory(&open_root(&site)?, path, after, *tag)?)
+            DiskTask::Inventory { scope, after, tag } => {
+                DiskResult::Inventory(freeing::inventory(&open_root(&site)?, scope, after, *tag)?)
             }
             DiskTask::Untag(paths, tag) => {
                 freeing::untag(&open_root(&site)?, paths, *tag)?;
                 DiskResult::Untag
             }
             DiskTask::Remove(files) => DiskResult::Remove(freeing::remove(&site, files)?),
-            DiskTask::Sweep(path) => DiskResult::Sweep(freeing::sweep(&site, path)?),
+            DiskTask::Sweep(scope) => DiskResult::Sweep(freeing::sweep(&site, scope)?),
+            DiskTask::Defer(paths) => {
+                DiskResult::Defer(*id, self.defer(id, paths).map_err(io::Error::other)?)
+            }
         })
     }
 

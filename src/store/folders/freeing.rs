@@ -1,4 +1,4 @@
-//! Removes the local files of excluded paths, and confirms to members that files are on this disk.
+//! Removes freed files, and confirms to members that files are on this disk.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -14,10 +14,10 @@ use super::site::{Site, locked};
 use super::stamp::{is_as_it_was, stamp};
 use super::walk::Walk;
 use crate::folders::browsing::{
-    COPIES_MAX, Candidate, Held, Inventory, Kept, NamedKind, Tag, WhyKept,
+    COPIES_MAX, Candidate, FreeScope, Held, Inventory, Kept, NamedKind, Tag, WhyKept,
 };
-use crate::folders::entry::Kind;
-use crate::folders::filter::{TEMPORARY_PREFIX, is_rules_file};
+use crate::folders::entry::{Entry, Kind};
+use crate::folders::filter::{PathState, TEMPORARY_PREFIX, is_rules_file};
 use crate::folders::index::{FolderPath, Stamp, fnv1a};
 use crate::os::{Meta, unless_gone};
 use crate::pieces::names::real;
@@ -63,6 +63,22 @@ fn recover(root: &Root, path: &str) -> io::Result<()> {
     unless_gone(surface((&place.dir, &aside, &meta), &place, path)).map(drop)
 }
 
+/// The same for all files that an interrupted command was returning to on demand.
+pub(super) fn recover_all(site: &Site) -> io::Result<()> {
+    let selection = locked(&site.options).selection.clone();
+    if !selection.has_on_demand() {
+        return Ok(());
+    }
+    let mut paths = Vec::new();
+    let visited = site.tables().visit_parked(&site.id, "", "", |path, _| {
+        paths.extend(selection.defers(path).then(|| path.to_owned()));
+        ControlFlow::Continue(())
+    });
+    visited.map_err(io::Error::other)?;
+    let root = open_root(site)?;
+    paths.iter().try_for_each(|path| recover(&root, path))
+}
+
 /// The stamp of a file if it has this content, and no database log that would change it.
 fn compare(place: &Place, name: &[u8], meta: &Meta, kind: &Kind) -> io::Result<Option<Stamp>> {
     let is_like = (!meta.is_file() || meta.bytes == kind.bytes())
@@ -99,28 +115,38 @@ pub(super) fn check(root: &Root, files: &[NamedKind], tag: Tag) -> io::Result<Ve
     Ok(checked.collect())
 }
 
-/// The next files that were synced at and below an excluded path. Rule files stay, because they
-/// keep other files private.
-pub(super) fn inventory(root: &Root, top: &str, after: &str, tag: Tag) -> io::Result<Inventory> {
+/// The next files that may be freed. Rule files stay, because they keep other files private.
+pub(super) fn inventory(
+    root: &Root,
+    scope: &FreeScope,
+    after: &str,
+    tag: Tag,
+) -> io::Result<Inventory> {
     let site = root.site;
     let mut inventory = Inventory::default();
-    let (mut parked, mut bytes, mut names_bytes) = (Vec::new(), 0, 0);
-    let visited = site.tables().visit_parked(&site.id, top, after, |path, entry| {
-        if entry.kind.has_content() && !is_rules_file(path) {
+    let (mut files, mut bytes, mut names_bytes) = (Vec::new(), 0, 0);
+    let mut add = |path: &str, entry: Entry| {
+        if entry.kind.has_content() && scope.covers(path) && !is_rules_file(path) {
             bytes += entry.kind.bytes();
             names_bytes += path.len();
             names_bytes += if let Kind::Link { target } = &entry.kind { target.len() } else { 0 };
-            parked.push((path.to_owned(), entry.kind));
+            files.push((path.to_owned(), entry.kind));
         }
         let is_full =
-            parked.len() >= COPIES_MAX || bytes >= BATCH_BYTES || names_bytes >= NAMES_BYTES;
+            files.len() >= COPIES_MAX || bytes >= BATCH_BYTES || names_bytes >= NAMES_BYTES;
         inventory.next = is_full.then(|| path.into());
         if is_full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    });
+    };
+    let visited = match scope.on_demand {
+        true => site
+            .tables()
+            .visit_rows_after(&site.id, scope.top(), after, |path, row, _| add(path, row.entry)),
+        false => site.tables().visit_parked(&site.id, scope.top(), after, add),
+    };
     visited.map_err(io::Error::other)?;
-    for (path, kind) in parked {
-        // Members must learn nothing about files that are still synced.
-        if !root.conditions.filter.selection.excludes(&path) {
+    for (path, kind) in files {
+        // A rule below the freed path may say otherwise.
+        if root.conditions.filter.selection.excludes(&path) == scope.on_demand {
             continue;
         }
         match examine(root, &path, &kind, tag) {
@@ -173,7 +199,7 @@ pub(super) fn remove(site: &Site, files: &[Candidate]) -> io::Result<Vec<Option<
 
 fn remove_one(root: &Root, programs: &Programs, file: &Candidate) -> io::Result<Option<WhyKept>> {
     let (site, path) = (root.site, &*file.path);
-    if !root.conditions.filter.selection.excludes(path)
+    if root.conditions.filter.selection.state(path) == PathState::Kept
         || site.tables().row(&site.id, path).map_err(io::Error::other)?.is_some()
     {
         return Err(io::Error::other("it is synced again"));
@@ -217,32 +243,48 @@ fn remove_if_empty(root: &Root, path: &str) -> io::Result<bool> {
     above.dir.remove_dir(&name)
 }
 
-/// Removes the empty directories at and below an excluded path. Returns the files that were never synced.
-pub(super) fn sweep(site: &Site, top: &str) -> io::Result<Kept> {
+/// Removes the empty directories that are not synced. Returns the files that no batch has had.
+pub(super) fn sweep(site: &Site, scope: &FreeScope) -> io::Result<Kept> {
     let root = open_root(site)?;
     let filter = &root.conditions.filter;
     let mut kept = Kept::default();
-    Walk::new(&root, usize::MAX).run(top, &mut |path, meta| {
-        if !filter.selection.excludes(path) {
+    let mut visit = |path: &str, meta: &Meta| {
+        let state = if filter.rules_out(path, meta.is_dir()) {
+            PathState::Ignored
+        } else {
+            filter.selection.state(path)
+        };
+        if path.is_empty() || !scope.on_demand && !filter.selection.excludes(path) {
             return Ok(());
         }
-        if meta.is_dir() && !meta.mounted {
-            return unless_gone(remove_if_empty(&root, path)).map(drop);
+        let row = site.tables().row(&site.id, path).map_err(io::Error::other)?.map(|row| row.entry);
+        if meta.is_dir() {
+            let is_unused = !scope.on_demand || state == PathState::OnDemand && row.is_none();
+            return if is_unused && !meta.mounted {
+                unless_gone(remove_if_empty(&root, path)).map(drop)
+            } else {
+                Ok(())
+            };
         }
         let parked = site.tables().parked(&site.id, path).map_err(io::Error::other)?;
-        if !meta.is_dir()
-            && !is_rules_file(path)
-            && !filter.is_litter(path)
-            && parked.is_none_or(|entry| !entry.kind.has_content())
-        {
-            let is_ignored = filter.rules_out(path, false);
-            kept.add(
-                path,
-                meta.bytes,
-                if is_ignored { WhyKept::Ignored } else { WhyKept::Unsynced },
-            );
-        }
+        let was_synced = row.or(parked).is_some_and(|entry| entry.kind.has_content());
+        let why = match state {
+            _ if is_rules_file(path)
+                || filter.is_litter(path)
+                || was_synced && !scope.on_demand =>
+            {
+                return Ok(());
+            }
+            PathState::Ignored => WhyKept::Ignored,
+            PathState::Excluded if scope.on_demand => WhyKept::Excluded,
+            _ if was_synced => return Ok(()),
+            PathState::Excluded | PathState::OnDemand | PathState::Kept => WhyKept::Unsynced,
+        };
+        kept.add(path, meta.bytes, why);
         Ok(())
-    })?;
+    };
+    for top in scope.paths.iter() {
+        Walk::new(&root, usize::MAX).run(top, &mut visit)?;
+    }
     Ok(kept)
 }

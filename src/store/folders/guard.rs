@@ -18,8 +18,10 @@ pub(super) use self::rules::{Covered, Replaced, link_to_rules};
 use super::site::{Site, locked};
 use super::tables::{Item, Tables};
 use crate::folders::anchors::{Anchors, Identity};
-use crate::folders::filter::{Filter, Ignoring, Marks, RULES_FILE, RuleFiles, Versions};
-use crate::folders::index::is_within;
+use crate::folders::filter::{
+    Filter, Ignoring, Marks, RULES_FILE, RuleFiles, RuleTree, Versions, is_covered,
+};
+
 use crate::folders::scan::Conditions;
 use crate::folders::status::{PATHS_SHOWN, Stop};
 use crate::folders::{FolderId, OWN_DIRECTORY};
@@ -91,6 +93,8 @@ pub(super) struct Guard {
     filter_changed: bool,
     /// Whether the root's rules were read. There are no conditions before that.
     inspected: bool,
+    /// The rules with which the withheld paths were last compared.
+    compared_rules: RuleTree,
     generation: u64,
     loss: Option<own::Loss>,
     private: BTreeSet<String>,
@@ -416,18 +420,23 @@ impl Site {
         saved
     }
 
-    /// Follows the options, in which a path was just excluded.
-    pub fn follow_exclusion(&self, path: &str) -> Result<Arc<Conditions>, DbError> {
+    /// Follows the options, in which these paths were just excluded.
+    pub fn follow_selection(
+        &self,
+        excluded: &BTreeSet<String>,
+    ) -> Result<Arc<Conditions>, DbError> {
         let guard = &mut *locked(&self.guard);
-        self.change_privacy(guard, |guard| self.mark(guard, path))?;
+        self.change_privacy(guard, |guard| {
+            excluded.iter().for_each(|path| self.mark(guard, path))
+        })?;
         Ok(guard.conditions())
     }
 
-    /// Follows the options, in which a path was just included, and stops withholding it and the paths below it.
-    pub fn follow_inclusion(&self, path: &str) -> Result<Arc<Conditions>, DbError> {
+    /// Follows the options, in which these paths were just included. Nothing there stays private.
+    pub fn follow_inclusion(&self, paths: &BTreeSet<String>) -> Result<Arc<Conditions>, DbError> {
         let guard = &mut *locked(&self.guard);
         self.change_privacy(guard, |guard| {
-            guard.saved.withheld.retain(|other| !is_within(other, path));
+            guard.saved.withheld.retain(|other| !is_covered(other, paths));
             self.release_marks(guard);
         })?;
         Ok(guard.conditions())

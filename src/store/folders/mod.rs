@@ -22,6 +22,7 @@ mod consistent;
 mod created;
 mod database;
 mod delta;
+mod explaining;
 mod freeing;
 mod git;
 mod guard;
@@ -34,6 +35,7 @@ mod offers;
 mod partial;
 mod root;
 mod scanner;
+mod selecting;
 mod site;
 mod skipped;
 mod snapshots;
@@ -57,6 +59,7 @@ use self::history::History;
 pub use self::leftovers::{FoundFile, Leftovers, LostVersion, TrashedFile};
 pub use self::offers::{OFFERS_FILE, OffersFile};
 use self::scanner::Scanner;
+pub use self::selecting::Choice;
 pub use self::site::Options;
 use self::site::{Shared, Site, locked};
 pub use self::skipped::SKIPPED_MAX;
@@ -77,6 +80,7 @@ use crate::folders::history::{Cursor, Page};
 use crate::folders::index::FolderPath;
 use crate::folders::layout::Part;
 use crate::folders::removal::{Accepted, Removed};
+use crate::folders::safety::Safety;
 use crate::folders::scan::{Conditions, Notice, ScanReport, Scope};
 use crate::folders::state::FolderState;
 use crate::folders::status::{HistoryUsage, LogEntry, Stop};
@@ -308,6 +312,13 @@ impl FolderStore {
             skipped: site.skipped.all(&site.root),
             withheld: locked(&site.withheld).clone(),
             unselected: site.unselected.all(&site.root).into_iter().map(|(path, _)| path).collect(),
+        }
+    }
+
+    /// Adds the files in the paths that were excluded to free their space. This does not block.
+    pub fn add_excluded_files(&self, id: &FolderId, safety: &mut Safety) {
+        if let Some(site) = self.site(id) {
+            locked(&site.unfreed).values().for_each(|more| safety.add_excluded(more));
         }
     }
 

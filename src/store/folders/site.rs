@@ -1,8 +1,9 @@
 //! One folder on this machine: what its scanner, applier and history share.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, Once, OnceLock, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +20,7 @@ use super::tables::{Change, Folder, Item, Tables};
 use super::vanished::Vanished;
 use crate::folders::event::RowUpdate;
 use crate::folders::filter::{Ignoring, Selection};
+use crate::folders::safety::Safety;
 use crate::folders::state::FolderState;
 use crate::folders::{FolderId, OWN_DIRECTORY};
 use crate::mesh::NodeId;
@@ -40,22 +42,31 @@ pub struct Options {
     pub history_max_bytes: u64,
     /// What is kept here.
     pub selection: Selection,
+    /// Whether each exclusion was made to free space. Version 0.5 did not save that.
+    #[serde(skip)]
+    pub frees_space: BTreeMap<String, bool>,
 }
 
 impl Options {
     pub(super) fn load(tables: &Tables, id: &FolderId) -> Result<Options, DbError> {
         let mut options: Options = tables.item(id, Item::Options)?.unwrap_or_default();
-        let Selection { included, on_demand, excluded } = &mut options.selection;
+        let Selection { included, on_demand, excluded, freed } = &mut options.selection;
         (*on_demand, *included) = tables.item(id, Item::Selection)?.unwrap_or_default();
+        (*freed, options.frees_space) = tables.item(id, Item::Freed)?.unwrap_or_default();
         // An older version may have excluded a path since.
         included.retain(|path| !excluded.contains(path));
+        freed.retain(|path| !excluded.contains(path) && !included.contains(path));
         Ok(options)
     }
 
     /// The items that must be saved together.
-    pub(super) fn items(&self) -> [(Item, Vec<u8>); 2] {
-        let Selection { included, on_demand, .. } = &self.selection;
-        [(Item::Options, encode(self)), (Item::Selection, encode(&(on_demand, included)))]
+    pub(super) fn items(&self) -> [(Item, Vec<u8>); 3] {
+        let Selection { included, on_demand, freed, .. } = &self.selection;
+        [
+            (Item::Options, encode(self)),
+            (Item::Selection, encode(&(on_demand, included))),
+            (Item::Freed, encode(&(freed, &self.frees_space))),
+        ]
     }
 }
 
@@ -94,11 +105,15 @@ pub(super) struct Site {
     /// the disk with an index that lags behind.
     pub applying: Mutex<()>,
     pub unfinished: Mutex<Unfinished>,
+    /// Done once the files are back that an earlier run has left aside while it freed them.
+    pub recovery: Once,
     pub partials: Partials,
     pub history: HistoryState,
     pub skipped: Skipped,
     /// Files that were saved at excluded paths.
     pub unselected: Skipped,
+    /// The files in each path that was excluded to free its space.
+    pub unfreed: Mutex<BTreeMap<String, Safety>>,
     /// The space that was usable when a file last did not fit.
     pub usable_bytes: Mutex<u64>,
     pub snapshots: SnapshotState,
@@ -160,10 +175,12 @@ impl Site {
             abilities: Mutex::default(),
             applying: Mutex::default(),
             unfinished: Mutex::default(),
+            recovery: Once::new(),
             partials: Partials::default(),
             history: HistoryState::default(),
             skipped: Skipped::default(),
             unselected: Skipped::default(),
+            unfreed: Mutex::default(),
             usable_bytes: Mutex::default(),
             snapshots: SnapshotState::default(),
             vanished: Mutex::default(),

@@ -185,3 +185,16 @@ fn a_backup_is_not_confirmed_while_a_file_is_unreadable() {
     desk.sh("chmod 644 notes/secret");
     desk.until("the backup is confirmed", is_confirmed);
 }
+
+#[test]
+#[ignore = "full: slow"]
+fn a_device_on_demand_verifies_the_whole_replica_and_does_not_hide_what_it_cannot_restore() {
+    let [desk, vps, lap] = replicated(["desk", "vps", "lap"], &[]);
+    desk.fill("photos", 3);
+    visit(&desk, &vps);
+    lap.join(&desk, &["--on-demand"]);
+    visit(&lap, &vps);
+    assert_eq!(lap.folder_json(&["verify", "notes"])["replicas"][0]["verified"]["files"], 3);
+    let exported = lap.try_folder(&["restore", "notes", "--at", "0s ago", "--to", "out"]);
+    crate::folders::sharing::assert_refused(exported, "run this on desk");
+}

@@ -134,6 +134,11 @@ pub fn folded(name: &str) -> String {
     name.nfc().flat_map(char::to_uppercase).flat_map(char::to_lowercase).nfc().collect()
 }
 
+/// A name with each accented letter as one character. macOS stores the accent apart.
+pub fn composed(name: &str) -> String {
+    name.nfc().collect()
+}
+
 /// The hex digits of an id in lower case. The id may be written as it is printed: `6e5235f3`, `6E5235F3…`, or after a
 /// name as in `Jörg (6e5235f3)`. A whole id may have line breaks.
 pub fn id_digits(text: &str) -> Option<String> {

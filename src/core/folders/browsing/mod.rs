@@ -16,13 +16,15 @@ mod poll;
 mod reading;
 mod serving;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use self::freeing::Freeing;
-pub use self::freeing::{Candidate, FreeReport, Inventory, Kept, WhyKept};
+pub(super) use self::freeing::Release;
+pub use self::freeing::{Candidate, FreeReport, FreeScope, Inventory, Kept, WhyKept};
 use self::listing::{Coverage, ListQuery, Page};
 use self::poll::Poll;
 use self::reading::Reading;
@@ -35,6 +37,7 @@ use super::index::FolderPath;
 use super::key::FolderId;
 use super::link_budget::Need;
 use super::requests::Requests;
+use super::scan::Conditions;
 use super::sharing::{OfferRow, Surroundings};
 use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::{NodeId, Time};
@@ -64,7 +67,7 @@ pub struct Tag(pub u64);
 pub enum Question {
     /// A page of its files.
     List(ListQuery),
-    /// The sender has stopped holding these files. Which of them does the receiver hold?
+    /// The sender is freeing these files. Which of them does the receiver hold?
     Copies(List<NamedKind, COPIES_MAX>),
 }
 
@@ -128,8 +131,8 @@ pub enum Request {
     List(ListQuery),
     /// Fetch a part of a file.
     Read(PartWanted),
-    /// Remove the local files at and below an excluded path, as far as members hold them.
-    Free(FolderPath),
+    /// Remove local files, as far as members hold them.
+    Free(FreeScope),
 }
 
 /// The result of a [`Request`].
@@ -172,10 +175,10 @@ pub enum DiskTask {
     /// Hash these files, and make sure that they survive a loss of power. A file beside the tag
     /// is the asker's own, and no copy of it.
     Check(Vec<NamedKind>, Tag),
-    /// Hash the next files that were synced at or below a path, until it was excluded.
+    /// Hash the next files that are synced, or were until they were excluded.
     Inventory {
-        /// The excluded path.
-        path: FolderPath,
+        /// Where they are.
+        scope: FreeScope,
         /// The last path of the previous task.
         after: FolderPath,
         /// It is put beside each file that may go.
@@ -185,8 +188,10 @@ pub enum DiskTask {
     Untag(Vec<FolderPath>, Tag),
     /// Remove these files, unless they have changed or are synced again.
     Remove(Vec<Candidate>),
-    /// Remove the empty directories at and below an excluded path.
-    Sweep(FolderPath),
+    /// Remove the empty directories that are not synced.
+    Sweep(FreeScope),
+    /// Return these paths to on demand.
+    Defer(Arc<BTreeSet<String>>),
 }
 
 /// The result of the [`DiskTask`] with the same name.
@@ -204,6 +209,8 @@ pub enum DiskResult {
     Remove(Vec<Option<WhyKept>>),
     /// The files that stay because they were never synced.
     Sweep(Kept),
+    /// The conditions with the new rules.
+    Defer(FolderId, Arc<Conditions>),
 }
 
 /// What a request may use while it takes a step.
@@ -213,6 +220,7 @@ struct Step<'a> {
     /// The members whose links are needed, and until when.
     links: &'a mut BTreeMap<NodeId, Time>,
     out: &'a mut Vec<Effect>,
+    releases: Vec<(FolderId, Release)>,
 }
 
 impl Step<'_> {
@@ -271,7 +279,7 @@ impl Browsing {
             }
             (_, None) => return Err(BrowseError::NotRunning),
             (Request::Read(wanted), _) => _ = self.reads.insert(job, Reading::new(id, wanted, now)),
-            (Request::Free(path), _) => _ = self.frees.insert(job, Freeing::new(id, path)),
+            (Request::Free(scope), _) => _ = self.frees.insert(job, Freeing::new(id, scope)),
         }
         Ok(())
     }
@@ -318,12 +326,18 @@ impl Browsing {
         rng: &mut SeededRng,
         requests: &mut Requests,
         out: &mut Vec<Effect>,
-    ) {
+    ) -> Vec<(FolderId, Release)> {
         self.links.retain(|_, until| *until > around.now);
-        let step = &mut Step { around, rng, links: &mut self.links, out };
+        let step = &mut Step { around, rng, links: &mut self.links, out, releases: Vec::new() };
         advance(&mut self.lists, step, |poll, step| poll.pages(step).map(Ok));
         advance(&mut self.reads, step, |reading, step| reading.advance(requests, step));
         advance(&mut self.frees, step, |free, step| free.advance(step).map(Outcome::Freed).map(Ok));
+        std::mem::take(&mut step.releases)
+    }
+
+    /// Whether the disk is removing files that a scan of this folder may report.
+    pub fn is_removing(&self, folder: &FolderId) -> bool {
+        self.frees.values().any(|one| one.folder == *folder && one.is_removing())
     }
 
     /// The members to which links are needed.

@@ -67,6 +67,11 @@ impl PathRanges {
         first..first + self.0[first..].partition_point(|range| *range.start < *end)
     }
 
+    /// Whether a path is in any range.
+    pub fn contains(&self, path: &str) -> bool {
+        self.find(path).is_some()
+    }
+
     fn find(&self, path: &str) -> Option<usize> {
         let at = self.0.partition_point(|range| *range.end <= *path);
         self.0.get(at).is_some_and(|range| *range.start <= *path).then_some(at)

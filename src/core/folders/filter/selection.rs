@@ -1,14 +1,14 @@
 //! Which paths of a folder the user keeps on this device.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use super::{PathState, is_covered, is_rules_file, paths_below, split};
 use crate::folders::conflict::original_of;
-use crate::folders::index::{above, is_within};
+use crate::folders::index::above;
 
-/// The rules that `folder include` and `folder exclude` have made. The deepest one decides.
+/// The rules that `folder include`, `exclude` and `free` have made. The deepest one decides.
 ///
 /// Only `excluded` is encoded, because older versions store nothing else in its place.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -18,33 +18,67 @@ pub struct Selection {
     /// Paths that are synced although they are below an excluded one, or the folder is on demand.
     #[serde(skip)]
     pub included: BTreeSet<String>,
+    /// Paths that are on demand although the directory above them is not.
+    #[serde(skip)]
+    pub freed: BTreeSet<String>,
     /// Whether a path without a rule is synced only once it is on this disk.
     #[serde(skip)]
     pub on_demand: bool,
 }
 
 impl Selection {
-    /// Whether the deepest rule includes a path; none if there is no rule.
-    fn rule(&self, path: &str) -> Option<bool> {
+    /// The deepest rule at or above a path, and what it says. The empty path is the folder's own.
+    pub fn rule<'a>(&self, path: &'a str) -> (&'a str, PathState) {
+        let root = ("", if self.on_demand { PathState::OnDemand } else { PathState::Kept });
         if self.is_empty() {
-            return None;
+            return root;
         }
-        std::iter::once(path).chain(above(path)).find_map(|path| {
-            let is_included = self.included.contains(path);
-            (is_included || self.excluded.contains(path)).then_some(is_included)
+        let rule = std::iter::once(path).chain(above(path)).find_map(|path| {
+            self.sets()
+                .into_iter()
+                .find(|(set, _)| set.contains(path))
+                .map(|(_, state)| (path, state))
+        });
+        rule.unwrap_or(root)
+    }
+
+    fn sets(&self) -> [(&BTreeSet<String>, PathState); 3] {
+        [
+            (&self.included, PathState::Kept),
+            (&self.excluded, PathState::Excluded),
+            (&self.freed, PathState::OnDemand),
+        ]
+    }
+
+    /// The rules below a directory.
+    pub fn rules_below(&self, directory: &str) -> impl Iterator<Item = (&String, PathState)> {
+        self.sets().into_iter().flat_map(move |(set, state)| {
+            paths_below(set, directory).map(move |path| (path, state))
         })
     }
 
-    /// Whether an included path needs this file: for its ignore rules, or as its conflict copy.
+    /// What the rules make of a path.
+    pub fn state(&self, path: &str) -> PathState {
+        match self.rule(path) {
+            (rule, state)
+                if state == PathState::Kept || rule == path || !self.accompanies(path) =>
+            {
+                state
+            }
+            _ => PathState::Kept,
+        }
+    }
+
+    /// Whether a synced path needs this file: for its ignore rules, or as its conflict copy.
     fn accompanies(&self, path: &str) -> bool {
-        !self.included.is_empty()
-            && (is_rules_file(path) && self.leads_to_included(split(path).0)
-                || original_of(path).is_some_and(|original| self.included.contains(&original)))
+        is_rules_file(path) && self.leads_to_included(split(path).0)
+            || !self.included.is_empty()
+                && original_of(path).is_some_and(|original| self.included.contains(&original))
     }
 
     /// Number of rules.
     pub fn len(&self) -> usize {
-        self.excluded.len() + self.included.len()
+        self.excluded.len() + self.included.len() + self.freed.len()
     }
 
     /// Whether there are no rules.
@@ -54,64 +88,92 @@ impl Selection {
 
     /// Whether this device may lack files that the members have.
     pub fn is_partial(&self) -> bool {
-        self.on_demand || !self.excluded.is_empty()
+        self.has_on_demand() || !self.excluded.is_empty()
     }
 
-    /// Whether this is sure to sync no path that another selection leaves out.
+    /// Whether any path is on demand.
+    pub fn has_on_demand(&self) -> bool {
+        self.on_demand || !self.freed.is_empty()
+    }
+
+    /// Whether this syncs no path that another selection leaves out.
     pub fn is_within(&self, other: &Selection) -> bool {
-        self.on_demand >= other.on_demand
-            && self.excluded.is_superset(&other.excluded)
-            && self.included.is_subset(&other.included)
+        let rules = self.rules_below("").chain(other.rules_below("")).map(|(path, _)| &**path);
+        rules.chain([""]).all(|path| self.rule(path).1 <= other.rule(path).1)
     }
 
     /// Whether a path is neither fetched nor published.
     pub fn excludes(&self, path: &str) -> bool {
-        self.rule(path) == Some(false) && (self.excluded.contains(path) || !self.accompanies(path))
+        self.state(path) == PathState::Excluded
     }
 
     /// Whether a path is synced only once it is on this disk.
     pub fn defers(&self, path: &str) -> bool {
-        self.on_demand && self.rule(path).is_none() && !self.accompanies(path)
+        self.state(path) == PathState::OnDemand
     }
 
-    /// What the rules make of a path.
-    pub fn state(&self, path: &str) -> PathState {
-        if self.excludes(path) {
-            PathState::Excluded
-        } else if self.defers(path) {
-            PathState::OnDemand
-        } else {
-            PathState::Kept
-        }
-    }
-
-    /// Whether an included path is below a directory.
+    /// Whether an included or freed path is below a directory.
     pub fn leads_to_included(&self, directory: &str) -> bool {
-        directory.is_empty() && !self.included.is_empty()
-            || paths_below(&self.included, directory).next().is_some()
+        paths_below(&self.included, directory)
+            .chain(paths_below(&self.freed, directory))
+            .next()
+            .is_some()
     }
 
     /// Whether all at and below a path is synced.
     pub fn keeps_whole(&self, path: &str) -> bool {
-        !self.excludes(path)
-            && !self.defers(path)
-            && !self.excluded.iter().any(|other| is_within(other, path))
+        self.state(path) == PathState::Kept
+            && self.rules_below(path).all(|(_, state)| state == PathState::Kept)
     }
 
     /// Excludes all at and below a path.
     pub fn exclude(&mut self, path: &str) {
-        self.included.retain(|other| !is_within(other, path));
-        self.excluded.insert(path.to_owned());
+        self.replace(path, PathState::Excluded);
     }
 
     /// Includes all at and below a path.
     pub fn include(&mut self, path: &str) {
-        self.excluded.retain(|other| !is_within(other, path));
-        self.included.retain(|other| !is_within(other, path));
-        self.on_demand &= !path.is_empty();
-        if !self.rule(path).unwrap_or(!self.on_demand) {
-            self.included.insert(path.to_owned());
+        self.replace(path, PathState::Kept);
+    }
+
+    /// Returns a path to on demand. The exclusions below it stay, because they keep files private.
+    pub fn free(&mut self, path: &str) {
+        let below = self.replace(path, PathState::OnDemand);
+        below.iter().for_each(|(path, state)| self.set(path, PathState::OnDemand.min(*state)));
+    }
+
+    /// Gives a renamed path its rule. This ends no exclusion.
+    pub fn follow(&mut self, path: &str, state: PathState) {
+        if !self.excludes(path) {
+            self.set(path, state);
         }
+    }
+
+    /// Returns the rules that were below the path.
+    fn replace(&mut self, path: &str, state: PathState) -> BTreeMap<String, PathState> {
+        let below =
+            BTreeMap::from_iter(self.rules_below(path).map(|(path, state)| (path.clone(), state)));
+        below.keys().for_each(|path| self.remove(path));
+        self.set(path, state);
+        below
+    }
+
+    fn remove(&mut self, path: &str) {
+        for set in [&mut self.excluded, &mut self.included, &mut self.freed] {
+            set.remove(path);
+        }
+    }
+
+    fn set(&mut self, path: &str, state: PathState) {
+        self.remove(path);
+        let set = match state {
+            PathState::Ignored | PathState::Excluded => &mut self.excluded,
+            _ if path.is_empty() => return self.on_demand = state == PathState::OnDemand,
+            _ if self.rule(path).1 == state => return,
+            PathState::OnDemand => &mut self.freed,
+            PathState::Kept => &mut self.included,
+        };
+        set.insert(path.to_owned());
     }
 
     /// The rules that keep included paths synced when an exclusion above them is renamed.
@@ -123,6 +185,8 @@ impl Selection {
                 rules.excluded.insert(new(old));
                 let included = paths_below(&self.included, old).map(new);
                 rules.included.extend(included.filter(|path| !self.excludes(path)));
+                let freed = paths_below(&self.freed, old).map(new);
+                rules.freed.extend(freed.filter(|path| !self.excludes(path)));
             }
         }
         rules
@@ -134,6 +198,7 @@ impl Selection {
         Selection {
             excluded: self.excluded.union(private).cloned().collect(),
             included: included.cloned().collect(),
+            freed: self.freed.iter().filter(|path| !is_covered(path, private)).cloned().collect(),
             on_demand: self.on_demand,
         }
     }
@@ -144,6 +209,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::folders::index::is_within;
 
     #[test]
     fn an_included_file_brings_its_rules_and_conflict_copies_and_stays_private_if_withheld() {
@@ -171,6 +237,24 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn freeing_publishes_nothing_below_and_excludes_nothing(
+            commands in prop::collection::vec((0..3usize, "(a|ab)(/(a|ab)){0,2}"), 0..8),
+            top in "|a|a/a",
+            path in "(a|ab)(/(a|ab)){0,3}",
+        ) {
+            let mut old = Selection::default();
+            for (verb, path) in &commands {
+                [Selection::include, Selection::exclude, Selection::free][*verb](&mut old, path);
+            }
+            prop_assume!(!old.excludes(&top));
+            let mut new = old.clone();
+            new.free(&top);
+            let most = if is_within(&path, &top) { PathState::OnDemand } else { PathState::Kept };
+            prop_assert_eq!(new.state(&path), old.state(&path).min(most));
+            prop_assert!(new.is_within(&old));
+        }
+
         #[test]
         fn the_last_command_at_or_above_a_path_decides(
             on_demand: bool,

@@ -1,4 +1,4 @@
-//! Lets an exclusion follow a rename on another device.
+//! Lets an exclusion follow a rename on another device. Here, a freed path counts as one.
 //!
 //! This device has no rows for excluded files, but a deletion names the content that it deletes.
 //! If that content appears in a new directory, the directory is not fetched until the members have
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::FolderView;
 use crate::folders::entry::Entry;
-use crate::folders::filter::{is_covered, is_rules_file, paths_below};
+use crate::folders::filter::{PathState, Selection, is_rules_file};
 use crate::folders::index::{FolderPath, above, fnv1a, is_within};
 use crate::folders::member::Member;
 use crate::folders::state::FolderState;
@@ -18,17 +18,18 @@ use crate::mesh::Time;
 /// Maximum number of remembered deletions. Any one of a directory is enough.
 const DELETIONS_MAX: usize = 16_384;
 /// Maximum number of renames that are being checked, and of paths that were once excluded.
-const PATHS_MAX: usize = 4_096;
+pub(super) const PATHS_MAX: usize = 4_096;
 /// How long members may take to publish the rest of a rename.
-const PUBLISHED_WITHIN: Duration = Duration::from_secs(60);
+pub(super) const PUBLISHED_WITHIN: Duration = Duration::from_secs(60);
 /// The pause before members are asked, and before an exclusion is saved again.
-const PAUSE: Duration = Duration::from_secs(2);
+pub(super) const PAUSE: Duration = Duration::from_secs(2);
 
 /// A path that an exclusion may have been renamed to.
 #[derive(Debug)]
 struct Candidate {
     /// The excluded path or a directory above it, which must turn out to be gone.
     from: FolderPath,
+    state: PathState,
     step: Step,
     since: Time,
 }
@@ -46,7 +47,7 @@ enum Step {
 pub(super) struct Actions {
     /// Have the members send their entries again.
     pub recheck: bool,
-    pub exclude: Vec<FolderPath>,
+    pub rules: Vec<(String, PathState)>,
 }
 
 /// The renames that may concern excluded paths.
@@ -61,20 +62,32 @@ pub(super) struct Exclusions {
     once_excluded: BTreeSet<u64>,
 }
 
-fn excluded<'a>(folder: &FolderView<'a>) -> Option<&'a BTreeSet<String>> {
-    folder
-        .conditions
-        .map(|conditions| &conditions.filter.selection.excluded)
-        .filter(|all| !all.is_empty())
+/// None if it has no rule that this follows.
+fn selection<'a>(folder: &FolderView<'a>) -> Option<&'a Selection> {
+    folder.selection().filter(|all| !all.excluded.is_empty() || !all.freed.is_empty())
+}
+
+/// The rules below a directory that leave something out.
+fn rules_below<'a>(
+    all: &'a Selection,
+    directory: &str,
+) -> impl Iterator<Item = (&'a String, PathState)> {
+    all.rules_below(directory).filter(|(_, state)| *state != PathState::Kept)
+}
+
+/// The deepest such rule at or above a path.
+fn rule_of<'a>(all: &Selection, path: &'a str) -> Option<(&'a str, PathState)> {
+    let mut levels = above(path).chain([path]).map(|at| all.rule(at));
+    levels.find(|(rule, state)| !rule.is_empty() && *state != PathState::Kept)
 }
 
 /// The new name of a directory, if a path at or below it has been renamed with it.
-fn renamed<'a>(directory: &str, from: &str, to: &'a str) -> Option<&'a str> {
+pub(super) fn renamed<'a>(directory: &str, from: &str, to: &'a str) -> Option<&'a str> {
     to.strip_suffix(from.strip_prefix(directory)?).filter(|new| !new.is_empty())
 }
 
 /// Whether files at or below a path are synced. Rules arrive ahead of the rest of a rename.
-fn has_files(path: &str, folder: &FolderView) -> bool {
+pub(super) fn has_files(path: &str, folder: &FolderView) -> bool {
     let mut rows = folder.index.starting_with(path);
     rows.any(|(file, row)| {
         is_within(&file, path)
@@ -99,19 +112,22 @@ impl Exclusions {
 
     /// The filter has changed. Returns whether the state must be saved.
     pub fn follow_filter(&mut self, folder: &FolderView) -> bool {
-        self.candidates.retain(|path, _| folder.keeps(path, true));
+        self.candidates.retain(|path, _| {
+            folder.keeps(path, true) && folder.selection().is_none_or(|all| !all.defers(path))
+        });
         let before = self.once_excluded.len();
         if before > PATHS_MAX {
             self.once_excluded.clear();
         }
-        let paths = excluded(folder).into_iter().flatten().take(PATHS_MAX);
-        self.once_excluded.extend(paths.map(|path| fnv1a(path.bytes())));
+        let paths =
+            selection(folder).into_iter().flat_map(|all| rules_below(all, "")).take(PATHS_MAX);
+        self.once_excluded.extend(paths.map(|(path, _)| fnv1a(path.bytes())));
         self.once_excluded.len() != before
     }
 
     /// Notes a member's entry for a path that is left out.
     pub fn note_ignored(&mut self, path: &str, entry: &Entry, folder: &FolderView) {
-        if !excluded(folder).is_some_and(|all| is_covered(path, all)) {
+        if selection(folder).and_then(|all| rule_of(all, path)).is_none() {
             return;
         }
         // A member may be behind with the rename.
@@ -139,34 +155,45 @@ impl Exclusions {
         folder: &FolderView,
         now: Time,
     ) -> bool {
-        let Some(all) = excluded(folder).filter(|_| entry.kind.bytes() > 0) else { return false };
+        let Some(all) = selection(folder).filter(|_| entry.kind.bytes() > 0) else { return false };
         let content = entry.kind.fingerprint();
         let mut same = self
             .deleted
             .range((content, FolderPath::default())..)
             .take_while(|(one, _)| *one == content);
         let pair = same.find_map(|(_, old)| {
-            let from = all.get(above(old).chain([&**old]).find(|one| all.contains(*one))?)?;
-            Some((from, renamed(from, old, path)?))
+            let (from, state) = rule_of(all, old)?;
+            Some((from.to_owned(), state, renamed(from, old, path)?))
         });
-        pair.is_some_and(|(from, to)| self.propose(from, to, folder, now))
+        pair.is_some_and(|(from, state, to)| self.propose((&from, state), to, folder, now))
     }
 
     /// Notes that a synced file was moved. The directory above an exclusion may have been, although
     /// no member has the excluded files. Returns whether there is a new candidate.
     pub fn note_move(&mut self, from: &str, to: &str, folder: &FolderView, now: Time) -> bool {
-        let Some(all) = excluded(folder) else { return false };
+        let Some(all) = selection(folder) else { return false };
         let mut is_new = false;
         let pairs = above(from).map_while(|old| Some((old, renamed(old, from, to)?)));
         if let Some((old, new)) = pairs.last() {
-            for path in paths_below(all, old) {
-                is_new |= self.propose(old, &format!("{new}{}", &path[old.len()..]), folder, now);
+            for (path, state) in rules_below(all, old) {
+                is_new |= self.propose(
+                    (old, state),
+                    &format!("{new}{}", &path[old.len()..]),
+                    folder,
+                    now,
+                );
             }
         }
         is_new
     }
 
-    fn propose(&mut self, from: &str, to: &str, folder: &FolderView, now: Time) -> bool {
+    fn propose(
+        &mut self,
+        (from, state): (&str, PathState),
+        to: &str,
+        folder: &FolderView,
+        now: Time,
+    ) -> bool {
         let is_new = self.candidates.len() < PATHS_MAX
             && !self.holds(to)
             && !self.once_excluded.contains(&fnv1a(to.bytes()))
@@ -176,7 +203,7 @@ impl Exclusions {
         if is_new {
             self.candidates.insert(
                 to.into(),
-                Candidate { from: from.into(), step: Step::Settling, since: now },
+                Candidate { from: from.into(), state, step: Step::Settling, since: now },
             );
         }
         is_new
@@ -219,7 +246,7 @@ impl Exclusions {
             one.step = next;
             one.since = now;
             if next == Step::Excluding {
-                actions.exclude.push(to.clone());
+                actions.rules.push((to.to_string(), one.state));
             } else {
                 actions.recheck = true;
             }

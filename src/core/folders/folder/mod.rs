@@ -10,7 +10,7 @@
 //! - [`Upkeep`] removes what is not needed any more.
 //! - [`Alerts`] reports mass changes.
 //! - [`Damages`] finds damaged files.
-//! - [`Exclusions`] lets exclusions follow renames.
+//! - [`Exclusions`] and [`Inclusions`] let the selection follow renames.
 //! - [`Copies`] collects the evidence of who has which files.
 //! - [`Restores`] lists and restores versions.
 //! - [`Replicas`] syncs with the encrypted replicas.
@@ -25,6 +25,8 @@ mod contacts;
 mod copies;
 mod damage;
 mod exclusions;
+mod explaining;
+mod following;
 mod members;
 mod publisher;
 mod publishing;
@@ -56,6 +58,7 @@ use self::contacts::Contacts;
 use self::copies::{Copies, Saving};
 use self::damage::Damages;
 use self::exclusions::Exclusions;
+use self::following::Inclusions;
 use self::publisher::Publisher;
 pub(super) use self::puller::Miss;
 use self::puller::Puller;
@@ -199,6 +202,7 @@ pub(super) struct Folder {
     alerts: Alerts,
     damage: Damages,
     exclusions: Exclusions,
+    inclusions: Inclusions,
     copies: Copies,
     restores: Restores,
     pub replicas: Replicas,
@@ -263,6 +267,7 @@ impl Folder {
             puller: Puller::default(),
             limit_reached: false,
             members: BTreeMap::new(),
+            inclusions: Inclusions::default(),
             restores: Restores::default(),
             upkeep: Upkeep::new(now),
 
@@ -330,7 +335,7 @@ impl Folder {
             self.join(turn);
             self.tend_replicas(turn);
             self.advance_jobs(turn);
-            self.follow_exclusions(turn);
+            self.follow_renames(turn);
             self.save_copies(turn);
             self.pull(turn);
             self.recover_from_overrun(turn);
@@ -374,6 +379,7 @@ impl Folder {
                     self.puller.wants.next_retry(now),
                     self.puller.moves.next_wake(now),
                     self.exclusions.next_wake(now),
+                    self.inclusions.next_wake(),
                     self.upkeep.next_wake(),
                     self.alerts.next_review(),
                     self.damage.next_wake(now),

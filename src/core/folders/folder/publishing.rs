@@ -27,7 +27,8 @@ impl Folder {
             parked: parked.as_deref(),
         };
         let (triage, cause) = self.publisher.triage(change, &self.view());
-        if cause != Cause::OutdatedScan {
+        let is_current = cause != Cause::OutdatedScan;
+        if is_current {
             self.publisher.scanned(&path);
         }
         if triage != Triage::Decide {
@@ -59,6 +60,9 @@ impl Folder {
                 }
             }
             (Triage::Park, Some(_)) => self.park(&path, turn),
+        }
+        if is_current {
+            self.publisher.unfreed.remove(&path);
         }
     }
 
@@ -164,6 +168,9 @@ impl Folder {
         {
             let row = Row::new(turn.successor(Some(&row), row.seen()), None);
             self.log(&from, Cause::Moved, turn);
+            if let Some(selection) = view!(self).selection() {
+                self.inclusions.note_move((&from, to), turn.unix_ms, selection, turn.now);
+            }
             self.save(&from, RowUpdate::Moved(row.clone()), turn);
             self.set(&from, row, &[], turn);
         }

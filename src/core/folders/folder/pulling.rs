@@ -88,6 +88,10 @@ impl Folder {
             }
             return !self.exclusions.holds(path);
         };
+        if cause == Cause::OnDemand && entry.kind.has_content() {
+            self.puller.departed.note_declined(entry, turn.unix_ms);
+            self.inclusions.note_declined(path, entry);
+        }
         self.log(path, cause, turn);
         // Older versions send git's temporary files, of which nobody needs a copy.
         self.puller.declines |= entry.kind.has_content() && !is_git_lock(path);
@@ -101,7 +105,23 @@ impl Folder {
         false
     }
 
+    /// Notes either half of a move, if that may lead to a path on demand.
+    fn follow_move(&mut self, peer: &Holder, path: &FolderPath, entry: &Entry, turn: &Turn) {
+        let selection = self.conditions.as_ref().map(|known| &known.filter.selection);
+        let Some(selection) = selection.filter(|all| all.has_on_demand()) else { return };
+        let departed = &mut self.puller.departed;
+        if let Some(from) = departed.origin(entry) {
+            self.inclusions.note_move((from, path), entry.version.latest(), selection, turn.now);
+        } else if !entry.kind.is_live()
+            && let Some(old) = self.index.get(path).filter(|row| row.entry.kind.has_content())
+            && (departed.add(path, &old.entry, entry, turn.now) || peer.member().is_none())
+        {
+            self.inclusions.recheck(turn.now);
+        }
+    }
+
     fn want(&mut self, peer: &Holder, path: FolderPath, entry: Entry, turn: &mut Turn) {
+        self.follow_move(peer, &path, &entry, turn);
         self.alerts.count_remote(&path, &entry, &view!(self), turn);
         if !entry.kind.is_live() && self.index.get(&path).is_some_and(|row| row.kind().is_live()) {
             self.upkeep.deleted_by(&peer.device(), &path);

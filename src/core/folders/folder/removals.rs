@@ -217,6 +217,10 @@ impl Removals {
         }
     }
 
+    pub fn nodes(&self) -> &[Removed] {
+        &self.nodes
+    }
+
     pub fn are_reported(&self) -> bool {
         !self.paths.is_empty()
     }

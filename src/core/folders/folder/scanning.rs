@@ -9,13 +9,16 @@ use super::view::view;
 use super::wants::{Origin, Stage};
 use super::{Folder, Phase, Turn};
 use crate::folders::area::shows_git;
+use crate::folders::browsing::{DiskTask, Release};
+use crate::folders::cause::Cause;
 use crate::folders::contact::Urgency;
-use crate::folders::entry::Kind;
+use crate::folders::entry::Entry;
 use crate::folders::event::{Answer, Command, Effect, RowUpdate};
 use crate::folders::filter::PathState;
 use crate::folders::frame::Absence;
 use crate::folders::git::{GitFile, is_index};
-use crate::folders::index::{FolderPath, Row, Seen, Stamp};
+use crate::folders::index::{FolderPath, Row, Seen, Stamp, above};
+use crate::folders::member::Untaken;
 use crate::folders::problem::FolderProblem;
 use crate::folders::scan::{Conditions, Found, Notice, ScanReport, Scope};
 use crate::folders::status::{HoldReason, Stop};
@@ -104,9 +107,21 @@ impl Folder {
         }
     }
 
-    /// A scan reports what is at some paths.
-    pub fn found_all(&mut self, scan: u64, mut found: Vec<Found>, turn: &mut Turn) {
+    /// A scan reports what is at some paths. `is_freeing`: whether the disk is removing files.
+    pub fn found_all(
+        &mut self,
+        scan: u64,
+        mut found: Vec<Found>,
+        is_freeing: bool,
+        turn: &mut Turn,
+    ) {
         let Some(begun) = self.schedule.begun(scan) else { return };
+        // A file without a row may be freed by now. With a new row, it would count as deleted.
+        if is_freeing || scan <= self.publisher.freed_during {
+            found
+                .extract_if(.., |one| one.known.is_none() && one.now.is_some())
+                .for_each(|one| self.look(&one.path, turn));
+        }
         // A repository that is new to the index may explain the other findings.
         let signs = found.extract_if(.., |one| one.known.is_none() && shows_git(&one.path));
         for batch in [signs.collect(), found] {
@@ -304,15 +319,15 @@ impl Folder {
     /// included again, missing files are fetched.
     pub(super) fn park_left_out(&mut self, turn: &mut Turn) {
         let is_left_out =
-            |path: &str, kind: &Kind| !self.view().keeps(path, *kind == Kind::Directory);
+            |path: &str, entry: &Entry| self.view().state_for(path, entry) != PathState::Kept;
         let wants = self
             .puller
             .wants
             .iter()
-            .filter(|(path, want)| !want.is_applying() && is_left_out(path, &want.entry.kind));
+            .filter(|(path, want)| !want.is_applying() && is_left_out(path, &want.entry));
         let wants: Vec<FolderPath> = wants.map(|(path, _)| path.clone()).collect();
         let rows = self.index.iter().filter(|(path, row)| {
-            is_left_out(path, &row.entry.kind) && !self.puller.wants.is_applying(path)
+            is_left_out(path, &row.entry) && !self.puller.wants.is_applying(path)
         });
         let rows: Vec<FolderPath> = rows.map(|(path, _)| path).collect();
         for path in &wants {
@@ -324,16 +339,21 @@ impl Folder {
         }
     }
 
-    /// Lets exclusions follow the members' renames.
-    pub(super) fn follow_exclusions(&mut self, turn: &mut Turn) {
-        let actions = self.exclusions.advance(&view!(self), turn.now);
+    /// Lets the selection follow renames.
+    pub(super) fn follow_renames(&mut self, turn: &mut Turn) {
+        let mut actions = self.exclusions.advance(&view!(self), turn.now);
+        let is_busy = self.exclusions.is_pending()
+            || self.publisher.settling.is_pending()
+            || self.replicas.owed() > 0;
+        self.inclusions.advance(&mut actions, is_busy, &view!(self), turn.now);
+        self.puller.departed.expire(turn.now);
         if actions.recheck {
             self.replicas.touch_all();
             self.recheck(turn);
         }
-        turn.out.extend(
-            actions.exclude.into_iter().map(|path| Effect::Exclude { folder: self.id, path }),
-        );
+        if !actions.rules.is_empty() {
+            turn.out.push(Effect::Select { folder: self.id, rules: actions.rules });
+        }
     }
 
     /// Gives up the members' changes that an exclusion may be about to cover.
@@ -348,7 +368,9 @@ impl Folder {
 
     pub(super) fn park(&mut self, path: &FolderPath, turn: &mut Turn) {
         if let Some(row) = self.index.get(path).filter(Row::is_shared) {
-            let is_unselected = self.view().state_of(path, false) == PathState::Excluded;
+            let is_unselected =
+                self.view().selection().is_some_and(|all| all.state(path) != PathState::Kept)
+                    && self.view().state_of(path, false) != PathState::Ignored;
             self.copies.dropped(is_unselected && row.entry.kind.has_content());
         }
         self.save(path, RowUpdate::Park, turn);
@@ -359,6 +381,51 @@ impl Folder {
         self.end_damage(path, false, turn);
         for member in self.members.values_mut() {
             member.contested.remove(path);
+        }
+    }
+
+    /// Does its part of freeing files that are synced.
+    pub fn release(&mut self, release: Release, turn: &mut Turn) {
+        match release {
+            Release::Remove(number, files) => {
+                for path in files.iter().map(|file| &file.path) {
+                    self.index
+                        .get(path)
+                        .iter()
+                        .for_each(|row| self.puller.departed.forget(&row.entry));
+                    self.park(path, turn);
+                    for member in self.members.values_mut() {
+                        member.receipt.note(path, Some(Untaken::Unselected), &self.index);
+                    }
+                }
+                self.save_copies(turn);
+                turn.out.push(Effect::AskDisk {
+                    folder: self.id,
+                    number,
+                    task: DiskTask::Remove(files),
+                });
+            }
+            Release::Removed(files) => {
+                self.publisher.freed_during = *turn.numbers;
+                for (path, is_gone) in files {
+                    if is_gone
+                        && self.index.get(&path).is_none()
+                        && !self.puller.wants.is_applying(&path)
+                    {
+                        // Whatever is saved here later is a new file.
+                        self.save(&path, RowUpdate::Remove, turn);
+                        self.log(&path, Cause::Freed, turn);
+                        above(&path)
+                            .take(1)
+                            .for_each(|directory| self.upkeep.emptied(directory, turn.now));
+                    } else {
+                        self.demand(&path, turn);
+                        self.publisher.unfreed.insert(path);
+                    }
+                }
+            }
+            // The members have stopped counting on the files that they were asked about.
+            Release::Ended => self.recheck(turn),
         }
     }
 

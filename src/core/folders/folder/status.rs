@@ -124,7 +124,8 @@ impl Status<'_> {
         self.view.wants.len().max(usize::from(
             self.folder.limit_reached
                 || self.folder.upkeep.is_pruning()
-                || self.folder.exclusions.is_pending(),
+                || self.folder.exclusions.is_pending()
+                || self.folder.inclusions.next_wake().is_some(),
         ))
     }
 

@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::following::Departed;
 use super::removals::Removals;
 use super::replicas::Replicas;
 use super::wants::Wants;
 use super::{Damages, PATHS_MAX, Phase, Turn};
 use crate::folders::browsing::{Held, NamedKind};
-use crate::folders::entry::{Entry, Verdict};
+use crate::folders::entry::{Entry, Kind, Verdict};
 use crate::folders::event::Effect;
-use crate::folders::filter::PathState;
+use crate::folders::filter::{PathState, Selection};
 use crate::folders::holder::Holder;
 use crate::folders::index::Index;
 use crate::folders::key::{FolderId, FolderKey};
@@ -44,6 +45,7 @@ pub(in crate::folders) struct FolderView<'a> {
     pub(super) removals: &'a Removals,
     pub(super) schedule: &'a Schedule,
     pub(super) damage: &'a Damages,
+    pub(super) departed: &'a Departed,
     pub(super) has_brought_files: bool,
 }
 
@@ -69,6 +71,7 @@ macro_rules! view {
             removals: &$folder.removals,
             schedule: &$folder.schedule,
             damage: &$folder.damage,
+            departed: &$folder.puller.departed,
             has_brought_files: $folder.copies.has_brought_files(),
         }
     };
@@ -80,6 +83,10 @@ impl<'a> FolderView<'a> {
         turn.out.push(Effect::Warn { folder: self.id, problem });
     }
 
+    pub fn is_running(&self) -> bool {
+        *self.phase == Phase::Running
+    }
+
     pub fn is_active(&self) -> bool {
         matches!(self.phase, Phase::Starting | Phase::Running)
     }
@@ -88,6 +95,30 @@ impl<'a> FolderView<'a> {
     pub fn state_of(&self, path: &str, directory: bool) -> PathState {
         self.conditions
             .map_or(PathState::Kept, |known| known.filter.state(path, directory, self.index))
+    }
+
+    /// The same for a member's entry. A kept file stays so when it is moved.
+    pub fn state_for(&self, path: &str, entry: &Entry) -> PathState {
+        match self.state_of(path, entry.kind == Kind::Directory) {
+            PathState::OnDemand if self.departed.origin(entry).is_some() => PathState::Kept,
+            state => state,
+        }
+    }
+
+    /// None before the first scan.
+    pub fn selection(&self) -> Option<&'a Selection> {
+        self.conditions.map(|known| &known.filter.selection)
+    }
+
+    /// The members that may change the folder, and kept all of it when they last reported.
+    pub fn keepers(&self) -> Vec<NodeId> {
+        self.vouchers().into_iter().filter(|id| self.is_kept_by(id)).collect()
+    }
+
+    /// Whether a change is on its way to any of these paths, or below them.
+    pub fn downloads_to(&self, paths: &BTreeSet<String>) -> bool {
+        self.wants.active() > 0
+            && paths.iter().any(|path| path.is_empty() || self.wants.fills(path))
     }
 
     /// Whether the members' state of a path is downloaded.
@@ -250,11 +281,6 @@ impl<'a> FolderView<'a> {
             }
             Some(_) => Held::Copy,
         }
-    }
-
-    /// Whether the user has excluded a path; none before the first scan.
-    pub fn excludes(&self, path: &str) -> Option<bool> {
-        self.conditions.as_ref().map(|known| known.filter.selection.excludes(path))
     }
 
     /// The members whose word about a file counts, or would if this device were not excluded.

@@ -124,9 +124,12 @@ pub enum Refusal {
     /// The path did not exist at the requested time.
     #[error("no history has a version of this path at that time")]
     NothingAtThatTime,
-    /// The path is ignored or excluded on this machine.
-    #[error("this path is ignored or excluded on this device")]
+    /// The path is no part of the folder.
+    #[error("this path is ignored on this device")]
     Ignored,
+    /// The files are not kept here. The text says what to do.
+    #[error("files there are on demand or excluded on this device; {0}")]
+    NotKept(String),
     /// A receive-only folder publishes nothing.
     #[error("the folder is receive-only, so it publishes no changes")]
     ReceiveOnly,

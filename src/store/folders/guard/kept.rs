@@ -139,6 +139,7 @@ impl Site {
         let saved = self.change_options(|options| {
             rules.excluded.iter().for_each(|path| options.selection.exclude(path));
             options.selection.included.extend(rules.included);
+            options.selection.freed.extend(rules.freed);
         });
         if let Err(error) = saved {
             log::warn!("all of {} stays private: {error}", self.path(to).display());

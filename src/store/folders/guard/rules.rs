@@ -193,6 +193,28 @@ impl Site {
         self.replaced(&locked(&self.guard))
     }
 
+    /// Stops withholding the paths that changed rules ignore again. A private file that only passes
+    /// through an ignored name keeps its mark.
+    fn release_ignored(&self, guard: &mut Guard) -> Result<(), DbError> {
+        let rules = guard.privacy.files.tree(Versions::Current);
+        if guard.is_lingering() || rules == guard.compared_rules {
+            return Ok(());
+        }
+        let filter = Filter { rules, ..Filter::default() };
+        let mut withheld = guard.saved.withheld.clone();
+        withheld.retain(|path| {
+            match [false, true].map(|directory| filter.rules_out(path, directory)) {
+                [false, true] => !matches!(self.stat(path), Ok(Some(meta)) if meta.is_dir()),
+                [as_file, as_directory] => !(as_file && as_directory),
+            }
+        });
+        if withheld.len() < guard.saved.withheld.len() {
+            self.change_privacy(guard, |guard| guard.saved.withheld = withheld)?;
+        }
+        guard.compared_rules = filter.rules;
+        Ok(())
+    }
+
     /// Follows a scan that has seen the whole folder: withholds the paths that only replaced rules covered, and drops
     /// those rules. If there are too many paths, the rules stay in force instead.
     pub fn end_survey(&self, covered: Option<(Replaced, Covered)>) -> Result<(), DbError> {
@@ -200,7 +222,7 @@ impl Site {
         if !std::mem::replace(&mut guard.privacy.files.surveyed, true) {
             guard.privacy_changed();
         }
-        let Some((replaced, paths)) = covered else { return Ok(()) };
+        let Some((replaced, paths)) = covered else { return self.release_ignored(guard) };
         if self.replaced(guard) != Some(replaced)
             || guard.saved.withheld.len() + paths.len() > WITHHELD_MAX
         {
@@ -214,6 +236,7 @@ impl Site {
                 self.follow(guard, path, meta);
                 self.mark(guard, path);
             }
-        })
+        })?;
+        self.release_ignored(guard)
     }
 }

@@ -5,6 +5,7 @@ mod inspect;
 mod lists;
 mod lookalikes;
 mod privacy;
+mod unfreed;
 mod unselected;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -114,7 +115,16 @@ impl<'a> Scanner<'a> {
         let full = matches!(scope, Scope::Full { .. });
         if full {
             site.resolve_root();
+            site.recovery.call_once(|| {
+                if let Err(error) = super::freeing::recover_all(site) {
+                    log::warn!(
+                        "cannot finish an interrupted free in {}: {error}",
+                        site.root.display()
+                    );
+                }
+            });
         }
+        scanner.count_unfreed(&scope).map_err(index_stop)?;
         match scope {
             Scope::Probe => return Ok(ScanReport::default()),
             // One walk misses a private file that is moved to a directory that it has passed.

@@ -103,6 +103,8 @@ pub(super) enum Item {
     Selection = 21,
     /// [`FolderState::copies`].
     Copies = 22,
+    /// The freed paths, and which exclusions were made to free space.
+    Freed = 23,
     /// The rule files, the options for ignoring, and how to recognise private files.
     Privacy = 12,
 }

@@ -4,7 +4,7 @@ use super::{Copies, Saving};
 use crate::folders::copies::{Intake, Note, SHORT_DIGEST, SLACK_MS, Statement, Summary};
 use crate::folders::folder::replicas::{Confirmation, Replicas};
 use crate::folders::folder::{FolderView, Turn};
-use crate::folders::index::Index;
+use crate::folders::index::{Index, is_within};
 use crate::folders::member::Member;
 use crate::mesh::NodeId;
 
@@ -145,6 +145,16 @@ impl Copies {
 
     pub fn confirms_all(&self, id: &NodeId, index: &Index) -> bool {
         !self.memo.exposure.lacks_files(id, index)
+    }
+
+    /// Whether a holder has confirmed the files at and below a path.
+    pub fn confirms(&self, id: &NodeId, path: &str, index: &Index) -> bool {
+        self.memo.exposure.lacking.get(id).is_some_and(|lacking| {
+            let mut files = index
+                .starting_with(path)
+                .filter(|(file, row)| is_within(file, path) && row.kind().has_content());
+            lacking.is_empty() || files.all(|(file, _)| !lacking.contains(&file))
+        })
     }
 
     /// A member is about to remove a file.

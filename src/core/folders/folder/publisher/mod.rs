@@ -105,6 +105,10 @@ pub(super) struct Publisher {
     pub suspects: Suspects,
     /// Whether the store was asked to trust them under the current conditions.
     pub trusting: bool,
+    /// The scans up to this number may have seen files that are freed by now.
+    pub freed_during: u64,
+    /// The files that have left the index to be freed, and have stayed.
+    pub unfreed: BTreeSet<FolderPath>,
 }
 
 impl Publisher {

@@ -116,7 +116,12 @@ impl Publisher {
             return (Action::ScanWith(file), Cause::OutdatedScan);
         }
         match row {
-            None => decide_new(change, folder, turn),
+            None => decide_new(
+                change,
+                self.unfreed.contains(path) && !folder.is_unverified(path),
+                folder,
+                turn,
+            ),
             Some(row) => self.decide_known(change, row, alerts, folder, turn),
         }
     }
@@ -177,6 +182,7 @@ impl Publisher {
 /// The more is known about the past of a path, the earlier its rule comes.
 fn decide_new(
     Scanned { seen, parked, .. }: Scanned,
+    was_just_synced: bool,
     folder: &FolderView,
     turn: &Turn,
 ) -> (Action, Cause) {
@@ -188,6 +194,8 @@ fn decide_new(
             return (Action::Publish(entry.clone()), Cause::Undone);
         }
         _ if folder.receive_only => return (Action::Withhold, Cause::ReceiveOnly),
+        // A save has kept the file from being freed, and is an ordinary edit.
+        Some(entry) if was_just_synced => turn.entry(&entry.version, seen.clone()),
         // The file came after this node had applied the deletion, so it is no leftover.
         Some(entry) if !entry.kind.is_live() && !adopting => {
             turn.entry(&entry.version, seen.clone())

@@ -5,6 +5,7 @@ pub(super) mod rules;
 
 use self::moves::Moves;
 use super::Turn;
+use super::following::Departed;
 use super::wants::{SMALL_BYTES, Stage, Want, Wants};
 use crate::folders::FolderId;
 use crate::folders::entry::Content;
@@ -29,6 +30,7 @@ pub(in crate::folders) enum Miss {
 pub(in crate::folders) struct Puller {
     pub(super) wants: Wants,
     pub(super) moves: Moves,
+    pub(super) departed: Departed,
     /// Whether a member has a file that the present rules leave out.
     pub(super) declines: bool,
     /// Whether entries were dropped because there were too many wants.

@@ -2,7 +2,7 @@
 
 use super::Puller;
 use crate::folders::cause::Cause;
-use crate::folders::entry::{Entry, Kind, Verdict};
+use crate::folders::entry::{Entry, Verdict};
 use crate::folders::filter::PathState;
 use crate::folders::folder::wants::{Origin, Want};
 use crate::folders::folder::{FolderView, Publisher, Turn};
@@ -58,7 +58,7 @@ pub(in crate::folders::folder) fn decline(
     path: &str,
     entry: &Entry,
 ) -> Option<(Untaken, Cause)> {
-    match folder.state_of(path, entry.kind == Kind::Directory) {
+    match folder.state_for(path, entry) {
         PathState::Kept => None,
         PathState::OnDemand => Some((Untaken::Unselected, Cause::OnDemand)),
         PathState::Excluded => Some((Untaken::Unselected, Cause::Excluded)),

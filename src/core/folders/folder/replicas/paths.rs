@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use super::{Action, Replica};
 use crate::folders::Holder;
 use crate::folders::entry::{Entry, Kind, Verdict};
+use crate::folders::filter::PathState;
 use crate::folders::folder::{FolderView, Turn};
 use crate::folders::index::{FolderPath, Row, Seen};
 use crate::folders::member::{Priority, Receipt, Untaken};
@@ -157,7 +158,7 @@ impl Replica {
             return row.map_or(Step::Nothing, Step::Upload);
         };
         let theirs = &slot.stored.entry;
-        let is_left_out = || !folder.keeps(path, theirs.kind == Kind::Directory);
+        let is_left_out = || folder.state_for(path, theirs) != PathState::Kept;
         if slot.stored.condition != Condition::Sound {
             let is_implied = theirs.kind == Kind::Directory && folder.index.has_below(path);
             let is_news = !is_implied

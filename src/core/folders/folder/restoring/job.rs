@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::unkept::{keeps_whole, may_concern, not_kept, topmost_unkept};
 use super::{Listing, Surroundings, Work};
 use crate::folders::entry::{Entry, Kind};
 use crate::folders::event::{Answer, Effect, Reader};
@@ -11,7 +12,7 @@ use crate::folders::filter::PathState;
 use crate::folders::folder::replicas::Replicas;
 use crate::folders::folder::{FolderView, Turn};
 use crate::folders::frame::FolderFrame;
-use crate::folders::history::Cursor;
+use crate::folders::history::{Cursor, Listed};
 use crate::folders::index::{FolderPath, is_within};
 use crate::folders::restore::catalog::{Catalog, Source};
 use crate::folders::restore::plan::{Plan, plan};
@@ -19,6 +20,7 @@ use crate::folders::restore::snapshot::Snapshot;
 use crate::folders::restore::undo::Undo;
 use crate::folders::restore::{Refusal, RestoreOptions, RestoreReport, Select};
 use crate::folders::retention::KEPT_MS;
+use crate::folders::status::PATHS_SHOWN;
 use crate::folders::{FolderId, Holder};
 use crate::mesh::{NodeId, Time};
 use crate::pieces::deadline::PATIENCE;
@@ -38,6 +40,8 @@ pub(super) struct Job {
     pub options: Option<RestoreOptions>,
     pub step: Step,
     pub unasked: BTreeSet<Holder>,
+    /// The first paths that may need the restore, and that this device does not keep.
+    pub unkept: BTreeSet<String>,
 }
 
 #[derive(Debug)]
@@ -82,6 +86,7 @@ impl Job {
             Step::Waiting { until } => {
                 if let Some(RestoreOptions { select: Select::BeforeRemoval, .. }) = self.options
                     && !folder.has_had_late_changes(&self.path)
+                    && (keeps_whole(folder, &self.path) || folder.removals.nodes().is_empty())
                 {
                     return Some(Ok(Answer::Restored(RestoreReport::default())));
                 }
@@ -97,11 +102,13 @@ impl Job {
                 // A directory that is not synced as a whole may have files that are.
                 let has_rows =
                     folder.index.starting_with(&format!("{}/", self.path)).next().is_some();
-                if !self.path.is_empty()
-                    && !has_rows
-                    && is_barred(&self.options, &self.path, false, folder)
-                {
-                    return Some(Err(Refusal::Ignored));
+                match folder.state_of(&self.path, false) {
+                    _ if self.path.is_empty() || has_rows => {}
+                    PathState::Ignored => return Some(Err(Refusal::Ignored)),
+                    PathState::Excluded | PathState::OnDemand if self.options.is_some() => {
+                        return Some(Err(not_kept(folder, turn)));
+                    }
+                    PathState::Excluded | PathState::OnDemand | PathState::Kept => {}
                 }
                 // This node's own history comes first, because the members' versions are matched with it.
                 let cursor = match self.options {
@@ -170,14 +177,22 @@ impl Job {
             ahead_ms,
             is_dated: is_dated && ahead_ms.unsigned_abs() <= SKEW_MS_MAX,
         });
-        let wanted = records.into_iter().filter(|listed| {
-            check_path(&listed.path).is_ok()
-                && !is_barred(
-                    &self.options,
-                    &listed.path,
-                    listed.record.seen.kind == Kind::Directory,
-                    folder,
-                )
+        let valid = records.into_iter().filter(|listed| check_path(&listed.path).is_ok());
+        let wanted = valid.filter(|Listed { path, record, .. }| {
+            match (folder.state_of(path, record.seen.kind == Kind::Directory), &self.options) {
+                (PathState::Ignored, _) => false,
+                (PathState::Kept, _) | (_, None) => true,
+                (PathState::Excluded | PathState::OnDemand, Some(options)) => {
+                    if is_within(path, &self.path)
+                        && may_concern(options, record, ahead_ms, folder)
+                        && let Some(selection) = folder.selection()
+                        && self.unkept.len() < PATHS_SHOWN
+                    {
+                        self.unkept.insert(topmost_unkept(selection, path).to_owned());
+                    }
+                    false
+                }
+            }
         });
         catalog.add(&self.path, source, wanted)?;
         if let Some(next) = next {
@@ -231,8 +246,24 @@ impl Job {
     ) -> Result<Option<Answer>, Refusal> {
         catalog.finish();
         let unasked: Vec<NodeId> = self.unasked.iter().map(|id| id.device()).collect();
+        // Without the history of a whole copy, it is unknown what the rest of the folder needs.
+        let is_covered =
+            unasked.is_empty() || folder.keepers().iter().any(|id| !unasked.contains(id));
+        if !is_covered && self.unkept.is_empty() && !keeps_whole(folder, &self.path) {
+            self.unkept.insert(if self.path.is_empty() {
+                ".".into()
+            } else {
+                self.path.to_string()
+            });
+        }
         let Some(options) = &self.options else {
-            return Ok(Some(Answer::Versions(catalog.versions(&self.path, folder.index, unasked))));
+            let all = catalog.versions(&self.path, folder.index, unasked);
+            let is_unknown = all.versions.is_empty() && !self.unkept.is_empty();
+            return if is_unknown {
+                Err(not_kept(folder, turn))
+            } else {
+                Ok(Some(Answer::Versions(all)))
+            };
         };
         let expired_ms = turn.unix_ms.saturating_sub(KEPT_MS);
         let planned = if options.select == Select::BeforeRemoval {
@@ -249,10 +280,15 @@ impl Job {
                 folder.state.tracked_since_ms.max(expired_ms),
             )
         };
-        let (mut plan, report) = planned.map_err(|refusal| match refusal {
+        let (mut plan, mut report) = planned.map_err(|refusal| match refusal {
+            Refusal::NoVersion | Refusal::NothingAtThatTime if !self.unkept.is_empty() => {
+                not_kept(folder, turn)
+            }
             Refusal::NoVersion if !unasked.is_empty() => Refusal::NoVersionInReach,
             other => other,
         })?;
+        let why = not_kept(folder, turn).to_string();
+        self.unkept.iter().for_each(|path| report.failed(path, &why));
         let undated = catalog.snapshot.iter().flat_map(Snapshot::undated).collect();
         let mut report =
             RestoreReport { unasked, undated, undo_ms: turn.unix_ms.saturating_sub(1), ..report };
@@ -276,7 +312,7 @@ impl Job {
         plan.items.retain(|path, version| {
             // The rules may have changed while the histories were read.
             if !folder.keeps(path, version.kind == Kind::Directory) {
-                report.failed(path, "it is ignored");
+                report.failed(path, "it is not synced here any more");
                 return false;
             }
             if folder.wants.is_fixed(path) {
@@ -391,17 +427,4 @@ fn report_absent(
         }
     }
     plan.absent.iter().for_each(|path| report.failed(path, ABSENT));
-}
-
-/// Whether a job leaves a path alone. What this device does not keep is listed, but not restored.
-fn is_barred(
-    restore: &Option<RestoreOptions>,
-    path: &str,
-    directory: bool,
-    folder: &FolderView,
-) -> bool {
-    match restore {
-        Some(_) => !folder.keeps(path, directory),
-        None => folder.state_of(path, directory) == PathState::Ignored,
-    }
 }

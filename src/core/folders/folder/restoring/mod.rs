@@ -1,6 +1,7 @@
 //! The commands that list and restore versions. `job` takes one of them through its steps.
 
 mod job;
+mod unkept;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -113,7 +114,10 @@ impl Restores {
         now: Time,
     ) {
         let step = Step::Waiting { until: now + START_AWAITED };
-        self.0.insert(number, Job { path, options, step, unasked: BTreeSet::new() });
+        self.0.insert(
+            number,
+            Job { path, options, step, unasked: BTreeSet::new(), unkept: BTreeSet::new() },
+        );
     }
 
     /// Discards the histories that were gathered so far, because a member that sent one may not be trusted any more.
@@ -121,6 +125,7 @@ impl Restores {
         for job in self.0.values_mut().filter(|job| matches!(job.step, Step::Gathering { .. })) {
             job.step = Step::Waiting { until: now + START_AWAITED };
             job.unasked.clear();
+            job.unkept.clear();
         }
     }
 

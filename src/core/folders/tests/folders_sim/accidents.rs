@@ -121,7 +121,7 @@ impl World {
             Step::ChangeMany => self.change_many(i),
             Step::ChangeFilter => self.change_filter(i),
             Step::ChangeSelection => self.change_selection(i),
-            Step::Free(path) => _ = self.free(i, path),
+            Step::Free(path) => _ = self.free_somehow(i, path),
             Step::AddFile => self.add_file(i),
             Step::AnswerHolds => self.answer_holds(i),
             Step::UseHistory => self.use_history(i),

@@ -8,6 +8,7 @@
 //! `KITH_SIM_TRACE=1` prints every event.
 
 mod accidents;
+mod explanations;
 mod laws;
 mod ledger;
 mod mixtures;

@@ -38,6 +38,7 @@ enum Feature {
     Pacing,
     Include,
     Free,
+    ExcludeAndFree,
     Restore,
     Removal,
     Replacement,
@@ -46,8 +47,19 @@ enum Feature {
 
 /// Those that publish come first.
 const MEMBERS: [Feature; 6] = [Whole, OnDemand, Exclusion, PrivateFiles, ReadOnly, ReceiveOnly];
-const EVENTS: [Feature; 10] =
-    [Interruption, Crash, Pause, Pacing, Include, Free, Restore, Removal, Replacement, MonthsAway];
+const EVENTS: [Feature; 11] = [
+    Interruption,
+    Crash,
+    Pause,
+    Pacing,
+    Include,
+    Free,
+    ExcludeAndFree,
+    Restore,
+    Removal,
+    Replacement,
+    MonthsAway,
+];
 
 struct Mixture {
     world: World,
@@ -156,9 +168,13 @@ impl Mixture {
             Include if !world.machines[i].store.db.selection.keeps_whole(directory) => {
                 world.include(i, directory);
             }
-            Free => {
+            Free | ExcludeAndFree => {
                 let before = world.ledger.freed;
-                world.free(i, directory);
+                if event == Free {
+                    world.free(i, directory)
+                } else {
+                    world.exclude_and_free(i, directory)
+                };
                 world.run_for(2 * SECOND);
                 return world.ledger.freed > before;
             }
@@ -214,6 +230,7 @@ impl Mixture {
             world.run_for(SECOND);
         }
         world.check_all_is_claimed();
+        world.check_differences_are_explained();
     }
 }
 

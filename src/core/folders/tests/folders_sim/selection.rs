@@ -1,13 +1,15 @@
 //! People include, exclude and free paths, and list what they do not keep.
 
+use std::sync::Arc;
+
 use kith_folders::folders::browsing::listing::{Coverage, ListQuery};
 use kith_folders::folders::browsing::{
-    DiskResult, DiskTask, Outcome, Question, Reply, Request, Silence,
+    DiskResult, DiskTask, FreeScope, Outcome, Question, Reply, Request, Silence,
 };
 use kith_folders::folders::entry::Kind;
 use kith_folders::folders::event::{Command, Event};
+use kith_folders::folders::filter::PathState;
 use kith_folders::folders::frame::FolderFrame;
-use kith_folders::folders::index::is_within;
 
 use crate::accidents::{Accident, Step};
 use crate::ledger::content;
@@ -41,10 +43,36 @@ impl World {
     }
 
     /// `folder exclude --free`. Returns the number of its outcome.
-    pub fn free(&mut self, i: usize, path: &str) -> u64 {
+    pub fn exclude_and_free(&mut self, i: usize, path: &str) -> u64 {
         self.exclude(i, path);
         self.report_conditions(i);
-        self.browse(i, Request::Free(path.into()))
+        self.browse(
+            i,
+            Request::Free(FreeScope { paths: Arc::new([path.into()].into()), on_demand: false }),
+        )
+    }
+
+    /// `folder free`.
+    pub fn free(&mut self, i: usize, path: &str) -> u64 {
+        self.browse(
+            i,
+            Request::Free(FreeScope { paths: Arc::new([path.into()].into()), on_demand: true }),
+        )
+    }
+
+    pub fn free_somehow(&mut self, i: usize, path: &str) -> u64 {
+        if self.rng.below(2) == 0 { self.free(i, path) } else { self.exclude_and_free(i, path) }
+    }
+
+    pub fn follow_renames(&mut self, i: usize, rules: &[(String, PathState)]) {
+        self.machines[i].store.sync();
+        for (path, state) in rules {
+            match state {
+                PathState::Excluded => self.exclude(i, path),
+                _ => self.machines[i].store.db.selection.follow(path, *state),
+            }
+        }
+        self.report_conditions(i);
     }
 
     pub fn browse(&mut self, i: usize, request: Request) -> u64 {
@@ -62,7 +90,7 @@ impl World {
             0 => self.exclude(i, path),
             1..4 => self.include(i, path),
             4 => _ = self.browse(i, Request::List(ListQuery { limit: 9, ..ListQuery::default() })),
-            5 => _ = self.free(i, path),
+            5 => _ = self.free_somehow(i, path),
             // Each of them would count on the others.
             _ => self.all().for_each(|i| {
                 let at = self.now + self.rng.below(SECOND / 20);
@@ -80,7 +108,7 @@ impl World {
 
     pub fn is_freeing(&self, i: usize, path: &str) -> bool {
         let mut requests = self.machines[i].requests.values();
-        requests.any(|request| matches!(request, Request::Free(top) if is_within(path, top)))
+        requests.any(|request| matches!(request, Request::Free(scope) if scope.covers(path)))
     }
 
     /// Does a task on the disk. A file goes only while another member has it, unless a person or an
@@ -210,7 +238,7 @@ fn a_member_that_is_away_or_too_old_is_named_at_once_and_confirms_nothing() {
         world.run_for(REPAIRS);
         let silent =
             [(id_of(1), Silence::Offline { keeps_all: true }), (id_of(2), Silence::Older)].into();
-        let freed = world.free(0, "d");
+        let freed = world.exclude_and_free(0, "d");
         let listed = world.browse(0, Request::List(ListQuery::default()));
         let Ok(Outcome::Freed(report)) = &world.outcomes[&freed] else { panic!("no report") };
         assert!(report.files == 0 && report.stopped.is_some() && report.silent == silent);
@@ -275,7 +303,7 @@ fn of_members_that_free_at_the_same_time_one_keeps_each_file() {
         (0..8).for_each(|n| _ = world.write(0, &format!("d/{n}")));
         world.run_for(REPAIRS);
         for i in world.all() {
-            world.free(i, "d");
+            world.free_somehow(i, "d");
             let pause = world.rng.below(SECOND / 10);
             world.run_for(pause);
         }

@@ -150,6 +150,7 @@ impl World {
         if self.setup.replicas > 0 && self.setup.relay.is_some() {
             self.run_for(CALM);
         }
+        self.check_differences_are_explained();
         self.check_settled();
     }
 }

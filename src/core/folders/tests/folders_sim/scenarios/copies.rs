@@ -113,7 +113,7 @@ fn a_folder_from_version_0_2_is_up_to_date_while_a_member_is_off() {
 #[test]
 fn a_wider_selection_voids_the_evidence_and_a_narrower_one_does_not() {
     play(members(2), |world| {
-        world.free(DESK, "d");
+        world.exclude_and_free(DESK, "d");
         world.wait();
         world.crash(LAPTOP, 0);
         world.exclude(DESK, "m");
@@ -146,7 +146,7 @@ fn an_exclusion_or_a_rule_that_leaves_out_no_file_of_the_folder_costs_no_copy() 
 #[test]
 fn a_partial_device_confirms_a_backup_only_on_the_word_of_one_with_the_files() {
     let mut world = synced(1, members(2));
-    world.free(LAPTOP, "d");
+    world.exclude_and_free(LAPTOP, "d");
     world.wait();
     world.crash(DESK, 0);
     world.add_replica();

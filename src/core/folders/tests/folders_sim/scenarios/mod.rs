@@ -11,6 +11,7 @@ mod greetings;
 mod low_power;
 mod offers;
 mod on_demand;
+mod partial;
 mod privacy;
 mod programs;
 mod progress;

@@ -143,13 +143,18 @@ fn an_impossible_restore_is_refused_and_changes_nothing() {
     play(members(2), |world| {
         let files = world.files(0);
         world.exclude(0, "e");
+        let advice = format!(
+            "run this on {}, or use kith folder include first",
+            crate::world::id_of(1).short()
+        );
         for (path, select, refusal) in [
             ("mistyped", Select::Previous, Refusal::NoVersion),
             ("a", Select::Number(7), Refusal::NoSuchNumber(7)),
             ("d", Select::Number(1), Refusal::NumberOfDirectory),
             ("d", Select::At(1_000), Refusal::NothingAtThatTime),
             ("mistyped", Select::At(world.unix_ms(0)), Refusal::NothingAtThatTime),
-            ("e/a", Select::Previous, Refusal::Ignored),
+            (".kith/a", Select::Previous, Refusal::Ignored),
+            ("e/a", Select::Previous, Refusal::NotKept(advice)),
         ] {
             assert_eq!(restore(world, path, options(select)), Err(refusal), "{path}");
         }

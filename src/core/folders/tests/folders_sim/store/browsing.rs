@@ -2,10 +2,10 @@
 
 use kith_folders::folders::browsing::listing::Lister;
 use kith_folders::folders::browsing::{
-    Candidate, DiskResult, DiskTask, Held, Inventory, Kept, WhyKept,
+    Candidate, DiskResult, DiskTask, FreeScope, Held, Inventory, Kept, WhyKept,
 };
-use kith_folders::folders::filter::is_rules_file;
-use kith_folders::folders::index::{FolderPath, is_within};
+use kith_folders::folders::filter::{PathState, is_rules_file};
+use kith_folders::folders::index::FolderPath;
 
 use super::Store;
 
@@ -38,13 +38,15 @@ impl Store {
                 })))
             }
             DiskTask::Untag(..) => DiskResult::Untag,
-            DiskTask::Inventory { path, after, .. } => {
-                DiskResult::Inventory(self.inventory(path, after))
+            DiskTask::Inventory { scope, after, .. } => {
+                DiskResult::Inventory(self.inventory(scope, after))
             }
             DiskTask::Remove(files) => {
                 DiskResult::Remove(Vec::from_iter(files.iter().map(|file| {
                     let path = &*file.path;
-                    if !filter.selection.excludes(path) || self.db.rows.contains_key(path) {
+                    if filter.selection.state(path) == PathState::Kept
+                        || self.db.rows.contains_key(path)
+                    {
                         Some(WhyKept::Failed("it is synced again".into()))
                     } else if self.tree.nodes.get(path).is_some_and(|node| node.stamp != file.stamp)
                     {
@@ -55,7 +57,19 @@ impl Store {
                     }
                 })))
             }
-            DiskTask::Sweep(top) => {
+            DiskTask::Defer(paths) => {
+                paths
+                    .iter()
+                    .filter(|path| !filter.selection.excludes(path))
+                    .for_each(|path| self.db.selection.free(path));
+                DiskResult::Defer(
+                    crate::world::KEY.id(),
+                    self.update_conditions(self.filter().into(), false),
+                )
+            }
+            DiskTask::Sweep(scope) if scope.on_demand => DiskResult::Sweep(Kept::default()),
+            DiskTask::Sweep(scope) => {
+                let top = scope.top();
                 let paths = self.tree.children(top).into_iter().rev().chain([top.to_string()]);
                 for path in paths.filter(|path| filter.selection.excludes(path)) {
                     self.tree.remove_if_empty(&path);
@@ -65,18 +79,23 @@ impl Store {
         }
     }
 
-    fn inventory(&self, top: &str, after: &FolderPath) -> Inventory {
+    fn inventory(&self, scope: &FreeScope, after: &FolderPath) -> Inventory {
         let filter = self.filter();
         let mut inventory = Inventory::default();
-        let parked = self.db.parked.iter().filter(|(path, entry)| {
-            *path > after
-                && is_within(path, top)
-                && entry.kind.has_content()
-                && !is_rules_file(path)
-        });
+        let rows =
+            self.db.rows.iter().map(|(path, row)| (path, &row.entry)).filter(|_| scope.on_demand);
+        let parked = rows.chain(self.db.parked.iter().filter(|_| !scope.on_demand)).filter(
+            |(path, entry)| {
+                *path > after
+                    && scope.covers(path)
+                    && entry.kind.has_content()
+                    && !is_rules_file(path)
+            },
+        );
         for (path, entry) in parked.take(BATCH) {
             inventory.next = Some(path.clone());
-            let is_free = filter.selection.excludes(path) && !filter.rules_out(path, false);
+            let is_free = filter.selection.excludes(path) != scope.on_demand
+                && !filter.rules_out(path, false);
             match self.tree.nodes.get(&**path).filter(|_| is_free) {
                 Some(node) if node.seen.kind.is_like(&entry.kind) => {
                     let (path, kind) = (path.clone(), entry.kind.clone());

@@ -88,7 +88,10 @@ impl Db {
                 }
             }
             Write::Row(path, RowUpdate::Park, _) => self.park(path),
-            Write::Row(path, RowUpdate::Remove, _) => drop(self.rows.remove(&path)),
+            Write::Row(path, RowUpdate::Remove, _) => {
+                self.rows.remove(&path);
+                self.parked.remove(&path);
+            }
         }
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use kith_folders::folders::Holder;
+use kith_folders::folders::browsing::DiskResult;
 use kith_folders::folders::delta::Slices;
 use kith_folders::folders::event::{
     Apply, Command, Effect, Event, FilePart, Limits, Obstacle, OpenFolder, WriteError,
@@ -32,7 +33,7 @@ fn as_deltas(parts: Vec<Part>) -> Vec<Part> {
 }
 
 impl World {
-    pub(super) fn uptime(&self, i: usize) -> Time {
+    pub fn uptime(&self, i: usize) -> Time {
         Time(self.now - self.machines[i].booted_at)
     }
 
@@ -171,7 +172,8 @@ impl World {
         if matches!(event, Event::Open(_) | Event::Pause(_)) {
             machine.conversations.clear();
         }
-        if let Event::Conditions { conditions, .. } = &event
+        if let Event::Conditions { conditions, .. }
+        | Event::DiskAnswered { result: Ok(DiskResult::Defer(_, conditions)), .. } = &event
             && machine.filter.as_ref().is_none_or(|(epoch, _)| *epoch < conditions.epoch)
         {
             machine.filter = Some((conditions.epoch, Arc::clone(&conditions.filter)));
@@ -327,7 +329,7 @@ impl World {
                 Event::Scanned { folder, scan, report }
             }
             Effect::Scan { scan, scope, paced, .. } => return self.scan(i, scan, &scope, &paced),
-            Effect::Exclude { path, .. } => return self.exclude(i, &path),
+            Effect::Select { rules, .. } => return self.follow_renames(i, &rules),
             Effect::AskDisk { number, task, .. } => {
                 return self.do_disk_task(i, number, &task, works);
             }

@@ -1,0 +1,279 @@
+//! The route that says why a path is synced, or is not.
+
+use actix_web::web;
+use serde::{Deserialize, Serialize};
+
+use super::FolderMember;
+use super::list::labelled;
+use super::matching::find;
+use crate::actors::messages::{ExplainPath, FoundPath};
+use crate::api::common::answers::{Answer, answer, ask_patiently};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::Failure;
+use crate::api::operation::operations;
+use crate::folders::cause::Cause;
+use crate::folders::explanation::{Explanation, Spread, Why};
+use crate::folders::filter::{Ignorer, PathState};
+use crate::mesh::NodeId;
+use crate::mesh::view::View;
+use crate::store::paths;
+use crate::text::program::KITH;
+use crate::text::{first_few, in_shell};
+
+operations! {
+    /// Says why a path is synced or is not, and what to do
+    why_path: get "/api/v1/folders/why" -> PathExplanation, patient;
+        [tag = "files", params(WhyQuery)] 200 "the reason", 409 "the path is in no folder";
+}
+
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::IntoParams))]
+#[serde(deny_unknown_fields)]
+#[cfg_attr(test, into_params(parameter_in = Query))]
+struct WhyQuery {
+    /// An absolute path in a folder, which need not exist.
+    path: String,
+}
+
+/// Response to `GET folders/why`. Its texts are untrusted until they are escaped.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct PathExplanation {
+    /// The path as it was given.
+    pub path: String,
+    /// What it is on this device.
+    pub state: PathStanding,
+    /// One of `synced`, `waiting`, `only_here`, `receiving`, `on_demand`, `ignored`, `excluded`,
+    /// `private`, `companion`, `paused`, `stopped`, `unreadable`, `paced`, `open`, `scanning`, `held`,
+    /// `deleted`, `absent` and `unknown`. More may be added.
+    pub reason: String,
+    /// The path in the folder that the reason concerns. It may be above or below the given one.
+    pub about: String,
+    /// The reason in words.
+    pub text: String,
+    /// What the user can do.
+    #[cfg_attr(test, schema(required))]
+    pub remedy: Option<String>,
+    /// If its state here is published: the devices that have confirmed that state.
+    pub confirmed_by: Vec<FolderMember>,
+    /// The devices that have not.
+    pub lacking: Vec<FolderMember>,
+}
+
+/// What a path is on this device.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum PathStanding {
+    /// It is synced in both directions.
+    Kept,
+    /// It is not downloaded, but what is saved there is synced.
+    OnDemand,
+    /// The user has excluded it.
+    Excluded,
+    /// It stays here because it was ignored or excluded before.
+    Private,
+    /// It is no part of the folder.
+    Ignored,
+}
+
+async fn why_path(
+    context: web::Data<ApiContext>,
+    query: web::Query<WhyQuery>,
+) -> Answer<PathExplanation> {
+    let refused = |why| Failure::refused(&format!("cannot explain {}", query.path), why);
+    let found = find(&context, &query.path).await?.map_err(refused)?;
+    let message = ExplainPath(found.folder, found.path.clone());
+    let Explanation { state, about, why } =
+        ask_patiently(&context, "folders", &context.services.explain_path, message)
+            .await?
+            .map_err(refused)?;
+    let view = context.view();
+    let (reason, text, remedy) = words(&why, &about, &found, &view);
+    let state = match state {
+        PathState::Kept => PathStanding::Kept,
+        PathState::OnDemand => PathStanding::OnDemand,
+        PathState::Excluded if why == Why::Private => PathStanding::Private,
+        PathState::Excluded => PathStanding::Excluded,
+        PathState::Ignored => PathStanding::Ignored,
+    };
+    let spread = if let Why::Published(spread) = why { spread } else { Spread::default() };
+    answer(PathExplanation {
+        path: query.path.clone(),
+        state,
+        reason: reason.into(),
+        text: if *about == *found.path || about.is_empty() {
+            text
+        } else {
+            format!("because of {about}: {text}")
+        },
+        about,
+        remedy,
+        confirmed_by: spread.confirmed.iter().map(|id| labelled(*id, &view)).collect(),
+        lacking: spread
+            .awaited
+            .iter()
+            .chain(&spread.declining)
+            .map(|id| labelled(*id, &view))
+            .collect(),
+    })
+}
+
+/// The code of a reason, its text, and its remedy.
+type Words = (&'static str, String, Option<String>);
+
+fn names(ids: &[NodeId], view: &View) -> String {
+    first_few(&Vec::from_iter(ids.iter().map(|id| labelled(*id, view).label)))
+}
+
+fn words(why: &Why, about: &str, found: &FoundPath, view: &View) -> Words {
+    let folder = in_shell(found.root.display());
+    let run = |verb: &str, effect: &str| Some(format!("{KITH} folder {verb} {folder} {effect}"));
+    let path = in_shell(paths::below(&found.root, about).display());
+    let include = |effect: &str| Some(format!("{KITH} folder include {path} {effect}"));
+    match why {
+        Why::Ignored(by) => (
+            "ignored",
+            by.to_string(),
+            match by {
+                Ignorer::Line { file, .. } if file.ends_with(".gitignore") => {
+                    Some("to sync it, add its name after a ! to .kithignore".into())
+                }
+                Ignorer::Line { .. } => {
+                    Some("to sync it, remove that line, or add its name after a ! below it".into())
+                }
+                Ignorer::Litter => Some("to sync it, add its name after a ! to .kithignore".into()),
+                Ignorer::Earlier(_) => run("rescan", "scans now"),
+                Ignorer::GitLock | Ignorer::Own => None,
+            },
+        ),
+        Why::Excluded => (
+            "excluded",
+            "it is excluded on this device, so it is neither sent nor downloaded".into(),
+            include("syncs it"),
+        ),
+        Why::Private => (
+            "private",
+            "it is kept private, because it was ignored or excluded here before".into(),
+            include("sends it to all members"),
+        ),
+        Why::Companion => (
+            "companion",
+            "it belongs to a database, and is sent as a part of that file".into(),
+            None,
+        ),
+        Why::OnDemand => (
+            "on_demand",
+            "it is on demand: only what is saved here, or is here already, is synced".into(),
+            include("downloads it"),
+        ),
+        Why::Paused => ("paused", "the folder is paused".into(), run("resume", "ends the pause")),
+        Why::Stopped(why) => {
+            ("stopped", format!("the folder has stopped: {why}"), run("list", "says what helps"))
+        }
+        Why::Unreadable(why) => (
+            "unreadable",
+            format!("it cannot be read or sent: {why}"),
+            Some("remove that cause, or add the path to .kithignore".into()),
+        ),
+        Why::Paced(until_ms) => (
+            "paced",
+            format!(
+                "it changes often, so its next version is paced until {} at the latest",
+                clock(*until_ms)
+            ),
+            run("wait", "sends it now"),
+        ),
+        Why::Open => (
+            "open",
+            "a program has it open, and is writing to it".into(),
+            Some("let that program finish, or close it".into()),
+        ),
+        Why::Unscanned => (
+            "scanning",
+            "its latest state has not been scanned yet".into(),
+            run("wait", "waits for that"),
+        ),
+        Why::Withheld(Cause::Settling) => {
+            ("scanning", Cause::Settling.to_string(), run("wait", "waits for that"))
+        }
+        Why::Withheld(cause) => (
+            "held",
+            cause.to_string(),
+            match cause {
+                Cause::ReceiveOnly => {
+                    run("revert", "discards all local changes, so copy the file elsewhere first")
+                }
+                Cause::Unverified | Cause::MassChange => {
+                    run("confirm", "sends all held changes, and revert discards them")
+                }
+                _ => run("list", "says what helps"),
+            },
+        ),
+        Why::Receiving(from, obstacle) => {
+            let from = if from.is_empty() { "another device".into() } else { names(from, view) };
+            let state =
+                obstacle.as_ref().map_or("is on its way".into(), |why| format!("waits: {why}"));
+            (
+                "receiving",
+                format!("a change from {from} {state}"),
+                run("wait", "waits until it is here"),
+            )
+        }
+        Why::Unknown(reason) => (
+            "unknown",
+            format!(
+                "files may be missing there: {}",
+                reason.describe(&|id| labelled(id, view).label)
+            ),
+            run("list", "says what helps"),
+        ),
+        Why::Absent(Some(by)) => (
+            "deleted",
+            format!("it was deleted or moved by {by}"),
+            Some(format!("{KITH} folder restore {path} brings it back")),
+        ),
+        Why::Absent(None) => (
+            "absent",
+            "it is not here, and no member has offered it".into(),
+            Some(format!("run {KITH} folder why on the device that has it")),
+        ),
+        Why::Published(spread) => published(spread, view),
+    }
+}
+
+fn published(Spread { confirmed, awaited, declining, caveat }: &Spread, view: &View) -> Words {
+    let (reason, start, remedy) = if !awaited.is_empty() {
+        (
+            "waiting",
+            format!("it is waiting for {}", names(awaited, view)),
+            Some(format!("switch on {}, or run {KITH} folder why there", names(awaited, view))),
+        )
+    } else if confirmed.is_empty() {
+        (
+            "only_here",
+            "it is only on this device".into(),
+            Some("share the folder with a device that keeps it".into()),
+        )
+    } else {
+        ("synced", "it is synced".into(), None)
+    };
+    let parts = [
+        Some(start),
+        (!confirmed.is_empty()).then(|| format!("confirmed by {}", names(confirmed, view))),
+        (!declining.is_empty()).then(|| format!("not kept by {}", names(declining, view))),
+        caveat.map(|why| {
+            format!(
+                "a newer version may exist, because {}",
+                why.describe(&|id| labelled(id, view).label)
+            )
+        }),
+    ];
+    (reason, Vec::from_iter(parts.into_iter().flatten()).join("; "), remedy)
+}
+
+fn clock(unix_ms: u64) -> String {
+    let time =
+        jiff::Timestamp::from_millisecond(unix_ms.cast_signed()).unwrap_or(jiff::Timestamp::MAX);
+    jiff::tz::TimeZone::system().to_datetime(time).strftime("%H:%M:%S ").to_string()
+}

@@ -1,0 +1,92 @@
+//! The lookup of typed paths that all folder commands share.
+
+use std::path::{Path, PathBuf};
+
+use super::naming::{inside, path_or_name};
+use crate::api::folders::{AskLookup, PathMatches};
+use crate::api::op;
+use crate::cli::client::Client;
+use crate::cli::error::{CliError, Exit};
+use crate::cli::letters::print_note;
+use crate::text::first_few;
+
+fn ask(client: &Client, paths: Vec<String>, deleted: bool) -> Result<Vec<PathMatches>, CliError> {
+    let ask = AskLookup { paths, deleted };
+    match client.call(&op::look_up_paths(&ask)) {
+        // An older daemon lacks the route, and takes paths as they are.
+        Err(error) if error.is_not_found() => Ok(ask
+            .paths
+            .into_iter()
+            .map(|path| PathMatches { path, ..PathMatches::default() })
+            .collect()),
+        found => Ok(found?.paths),
+    }
+}
+
+/// The matches of each typed path. `deleted`: whether deleted files count.
+pub fn look_up(
+    client: &Client,
+    typed: &[PathBuf],
+    deleted: bool,
+) -> Result<Vec<PathMatches>, CliError> {
+    let all = client.call(&op::folders())?;
+    ask(client, typed.iter().map(|path| inside(&all, path)).collect::<Result<_, _>>()?, deleted)
+}
+
+/// The paths to act on. A plain path without a match stands for itself, after a warning.
+pub fn targets(found: &PathMatches) -> Result<Vec<String>, CliError> {
+    let note = found.note.as_ref().filter(|_| found.folder.is_some());
+    if !found.matches.is_empty() {
+        note.iter().for_each(|note| print_note(&format!("note: {note}")));
+        return Ok(found.matches.clone());
+    } else if found.is_pattern {
+        return Err(CliError::new(
+            Exit::Failed,
+            format!("cannot use {}", found.path),
+            note.cloned().unwrap_or_default(),
+            "",
+        ));
+    }
+    note.iter().for_each(|note| print_note(&format!("warning: {note}")));
+    Ok(vec![found.path.clone()])
+}
+
+/// The present and deleted paths that a typed one means.
+pub fn all(client: &Client, typed: &Path) -> Result<Vec<String>, CliError> {
+    let found = ask(client, vec![path_or_name(client, typed)?], true)?;
+    Ok(found.iter().map(targets).collect::<Result<Vec<_>, _>>()?.concat())
+}
+
+/// The same for a command that takes only one.
+pub fn one(client: &Client, typed: &Path) -> Result<String, CliError> {
+    let several = |paths: Vec<String>| {
+        CliError::usage(
+            &format!("{} matches several paths", typed.display()),
+            &first_few(&paths),
+            "name one of them",
+        )
+    };
+    <[String; 1]>::try_from(all(client, typed)?).map(|[path]| path).map_err(several)
+}
+
+/// Opens a path and reads it. Only if it cannot be opened are its matches tried, which saves the
+/// members a search.
+pub fn read<T>(
+    client: &Client,
+    path: &str,
+    open: impl Fn(&str) -> Result<T, CliError>,
+    mut read: impl FnMut(&str, T) -> Result<(), CliError>,
+) -> Result<(), CliError> {
+    let error = match open(path) {
+        Ok(opened) => return read(path, opened),
+        Err(error) if error.exit() != Exit::Failed || !Path::new(path).is_absolute() => {
+            return Err(error);
+        }
+        Err(error) => error,
+    };
+    let found = ask(client, vec![path.to_owned()], true)?.pop().unwrap_or_default();
+    if found.matches.is_empty() || found.matches == [path] {
+        return Err(error.and_because(found.note.filter(|_| found.folder.is_some())));
+    }
+    CliError::gravest(targets(&found)?.iter().map(|path| read(path, open(path)?)))
+}

@@ -1,0 +1,23 @@
+//! `folder why`.
+
+use super::call_and_print;
+use super::matching::{look_up, targets};
+use crate::api::folders::PathExplanation;
+use crate::api::op;
+use crate::cli::args::SomePaths;
+use crate::cli::client::Client;
+use crate::cli::error::CliError;
+use crate::cli::table::sentence;
+
+pub fn why(client: &Client, args: &SomePaths) -> Result<(), CliError> {
+    CliError::gravest(look_up(client, &args.paths, true)?.iter().map(|found| {
+        targets(found)?.iter().try_for_each(|path| {
+            call_and_print(client, &op::why_path().with("path", path), args.json, lines).map(drop)
+        })
+    }))
+}
+
+fn lines(PathExplanation { path, text, remedy, .. }: &PathExplanation) -> String {
+    let remedy = remedy.as_ref().map(|remedy| format!("  {}\n", sentence(remedy)));
+    format!("{}\n  {}\n{}", sentence(path), sentence(text), remedy.unwrap_or_default())
+}

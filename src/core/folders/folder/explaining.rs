@@ -1,0 +1,130 @@
+//! Finds the first thing that keeps a path from being synced.
+
+use super::Status;
+use super::wants::Stage;
+use crate::folders::cause::Cause;
+use crate::folders::explanation::{Explanation, OnDisk, Spread, Why};
+use crate::folders::filter::PathState;
+use crate::folders::index::is_within;
+use crate::folders::status::{FolderRow, HoldReason, Presence};
+use crate::mesh::Time;
+
+impl Status<'_> {
+    /// The questions follow the way of a file: the rules, this disk, the changes that are coming,
+    /// and the other devices. For a directory, each concerns all below it.
+    pub fn explain(&self, path: &str, disk: &OnDisk, now: Time, unix_ms: u64) -> Explanation {
+        let row = self.row(now, unix_ms);
+        let state = disk.filter.state(path, disk.is_directory, self.view.index);
+        let rule = disk.filter.selection.rule(path).0;
+        let obstacle = match state {
+            PathState::Ignored => disk
+                .filter
+                .ignorer(path, disk.is_directory)
+                .map(|(about, by)| (about, Why::Ignored(by))),
+            PathState::Excluded if disk.is_private => Some((rule, Why::Private)),
+            PathState::Excluded => Some((rule, Why::Excluded)),
+            PathState::OnDemand | PathState::Kept => halt(&row)
+                .map(|why| (path, why))
+                .or_else(|| self.outgoing(path, disk, now, unix_ms))
+                .or_else(|| self.incoming(path)),
+        };
+        let (about, why) =
+            obstacle.unwrap_or_else(|| (path, self.at_rest(path, state, disk, &row)));
+        Explanation { state, about: about.to_owned(), why }
+    }
+
+    fn outgoing<'a>(
+        &'a self,
+        path: &'a str,
+        disk: &'a OnDisk,
+        now: Time,
+        unix_ms: u64,
+    ) -> Option<(&'a str, Why)> {
+        let folder = &self.view;
+        let mut missing = folder.unverified().filter(|hold| hold.reason == HoldReason::Unmounted);
+        if let Some(hold) =
+            missing.find(|hold| is_within(path, &hold.path) || is_within(&hold.path, path))
+        {
+            return Some((&hold.path, Why::Withheld(Cause::Unmounted)));
+        }
+        let error = disk.error.as_ref().map(|(about, why)| (&**about, &**why));
+        if let Some((about, why)) = error.or_else(|| folder.schedule.setbacks.failure_within(path))
+        {
+            return Some((about, Why::Unreadable(why.to_owned())));
+        } else if disk.is_companion {
+            return Some((path, Why::Companion));
+        }
+        // Until the latest save is read, the index describes an earlier one.
+        if let Some(about) = folder.schedule.unread().find(|other| is_within(other, path)) {
+            return Some((
+                about,
+                match folder.schedule.pacing.due(about) {
+                    Some(due) => Why::Paced(unix_ms + due.since(now).as_millis() as u64),
+                    None if folder.schedule.is_unread(about) => Why::Unscanned,
+                    None => Why::Open,
+                },
+            ));
+        }
+        let mut changes = folder.index.local_changes().iter();
+        if let Some(about) =
+            changes.find(|other| is_within(other, path) && !folder.is_reverting(other))
+        {
+            return Some((about, Why::Withheld(folder.why_held(about).unwrap_or(Cause::Settling))));
+        }
+        let is_unscanned = disk.is_changed && folder.wants.get(path).is_none()
+            || disk.is_directory && self.folder.is_behind();
+        if self.folder.limit_reached && (disk.is_directory || folder.index.get(path).is_none()) {
+            return Some((path, Why::Withheld(Cause::FullIndex)));
+        }
+        (is_unscanned || !folder.is_running()).then_some((path, Why::Unscanned))
+    }
+
+    fn incoming<'a>(&'a self, path: &str) -> Option<(&'a str, Why)> {
+        let wants = self.view.wants;
+        // A failure is remembered between two links to the holder.
+        let (_, errors) = self.folder.contacts.errors(&self.view);
+        let all = errors.keys().copied().chain(wants.iter().map(|(path, _)| path));
+        let about = all.into_iter().find(|other| is_within(other, path))?;
+        let want = wants.get(about);
+        let why = match want.map(|want| &want.stage) {
+            Some(Stage::Waiting { why, .. }) => Some(&**why),
+            _ => wants.last_error(about).or(errors.get(about).copied()),
+        };
+        let holders = want.iter().flat_map(|want| &want.holders).map(|holder| holder.device());
+        Some((about, Why::Receiving(holders.collect(), why.map(str::to_owned))))
+    }
+
+    fn at_rest(&self, path: &str, state: PathState, disk: &OnDisk, row: &FolderRow) -> Why {
+        let entry = self.view.index.get(path).map(|row| row.entry);
+        if !disk.exists && entry.is_none() && state == PathState::OnDemand {
+            return Why::OnDemand;
+        }
+        let is_file = disk.exists && !disk.is_directory;
+        let mut spread = Spread { caveat: row.received().reason(), ..Spread::default() };
+        for holder in &row.members {
+            // Only files are confirmed one by one. A deletion needs an empty backlog.
+            let is_heard =
+                holder.presence != Presence::Stopped && !holder.observed.is_silent(row.now_ms);
+            let is_done = is_heard && (holder.backlog == Some(0) || row.receive_only);
+            let has_files = self.folder.copies.confirms(&holder.id, path, self.view.index);
+            match (has_files, is_done) {
+                (true, _) if is_done || is_file && is_heard => &mut spread.confirmed,
+                (false, true) => &mut spread.declining,
+                _ => &mut spread.awaited,
+            }
+            .push(holder.id);
+        }
+        let is_sending = !spread.awaited.is_empty() && (disk.exists || entry.is_some());
+        match spread.caveat {
+            _ if is_sending => Why::Published(spread),
+            Some(reason) if !is_file => Why::Unknown(reason),
+            _ if !disk.exists => Why::Absent(entry.map(|entry| entry.by.to_string())),
+            _ if state == PathState::OnDemand => Why::OnDemand,
+            _ => Why::Published(spread),
+        }
+    }
+}
+
+fn halt(row: &FolderRow) -> Option<Why> {
+    row.stopped.clone().map(Why::Stopped).or(row.paused.then_some(Why::Paused))
+}

@@ -1,0 +1,179 @@
+//! A device that keeps a part: freeing, renames and explanations.
+
+use kith_folders::folders::cause::Cause;
+use kith_folders::folders::explanation::Why;
+use kith_folders::folders::filter::Selection;
+
+use super::{members, play};
+use crate::accidents::Accident;
+use crate::world::{SECOND, Setup, World, id_of};
+
+const NAS: usize = 0;
+const LAPTOP: usize = 1;
+
+impl World {
+    fn names(&self, i: usize) -> Vec<String> {
+        self.files(i).into_keys().collect()
+    }
+
+    fn selection(&self) -> &Selection {
+        &self.machines[LAPTOP].store.db.selection
+    }
+
+    fn keep_only(&mut self, path: &str) {
+        self.free(LAPTOP, "");
+        self.wait();
+        self.include(LAPTOP, path);
+        self.wait();
+    }
+}
+
+#[test]
+fn what_is_saved_or_moved_into_a_freed_directory_is_synced() {
+    play(members(2), |world| {
+        world.free(LAPTOP, "d");
+        world.wait();
+        assert_eq!(world.why(LAPTOP, "d/a"), Why::OnDemand);
+        world.write(LAPTOP, "d/new");
+        world.rename(LAPTOP, "a", "d/moved");
+        world.write(NAS, "d/other");
+        world.wait();
+        assert_eq!(world.names(LAPTOP), ["b.txt", "d/moved", "d/new", "m/a", "m/b"]);
+        assert_eq!(world.names(NAS).len(), 8);
+    });
+}
+
+#[test]
+fn a_refused_free_changes_no_rule_and_the_upload_goes_on() {
+    play(members(2), |world| {
+        world.crash(NAS, 0);
+        world.write(LAPTOP, "d/new");
+        world.wait();
+        let files = world.files(LAPTOP);
+        world.free(LAPTOP, "d");
+        world.wait();
+        assert_eq!(*world.selection(), Selection::default());
+        world.boot(NAS);
+        world.wait();
+        world.check_all_have(&files);
+    });
+}
+
+#[test]
+fn a_free_that_is_scanned_paused_or_crashes_at_any_moment_deletes_nothing() {
+    play(members(2), |world| {
+        let files = world.files(NAS);
+        for accident in [Accident::Crash, Accident::Pause] {
+            world.free(LAPTOP, "");
+            for _ in 0..world.rng.below(200) {
+                files.keys().for_each(|path| world.notice(LAPTOP, path, 1));
+                world.run_for(SECOND / 1_000);
+            }
+            world.suffer(LAPTOP, accident);
+            assert!(
+                world
+                    .names(LAPTOP)
+                    .iter()
+                    .all(|path| matches!(world.why(LAPTOP, path), Why::Published(_)))
+            );
+            world.include(LAPTOP, "");
+            world.wait();
+        }
+        world.check_all_have(&files);
+    });
+}
+
+#[test]
+fn an_include_follows_its_rename_on_either_device_with_the_rules_below_it() {
+    for (renamer, absent) in [(NAS, None), (NAS, Some(LAPTOP)), (LAPTOP, None), (LAPTOP, Some(NAS))]
+    {
+        play(members(2), move |world| {
+            world.keep_only("d");
+            world.exclude_and_free(LAPTOP, "d/e");
+            world.wait();
+            absent.iter().for_each(|i| world.crash(*i, 0));
+            world.rename(renamer, "d", "z");
+            world.wait();
+            absent.iter().for_each(|i| world.boot(*i));
+            world.write(NAS, "z/new");
+            world.wait();
+            assert_eq!(world.names(LAPTOP), ["z/a", "z/new"], "{renamer} {absent:?}");
+            assert_eq!(world.selection().included, ["z".into()].into());
+        });
+    }
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn it_follows_through_a_replica() {
+    play(Setup { replicas: 1, ..members(2) }, |world| {
+        world.keep_only("d");
+        world.crash(LAPTOP, 0);
+        world.rename(NAS, "d", "z");
+        world.wait();
+        world.crash(NAS, 0);
+        world.boot(LAPTOP);
+        world.wait();
+        assert_eq!(world.names(LAPTOP), ["z/a", "z/e/a"]);
+        assert_eq!(world.selection().included, ["z".into()].into());
+    });
+}
+
+#[test]
+fn a_file_that_is_sorted_into_a_larger_directory_stays_alone_and_can_be_freed() {
+    play(members(2), |world| {
+        ["big/1", "big/2"].into_iter().for_each(|path| _ = world.write(NAS, path));
+        world.wait();
+        world.keep_only("d/e");
+        world.rename(NAS, "d/e/a", "big/a");
+        world.delete(NAS, "d/e");
+        world.wait();
+        assert_eq!(world.names(LAPTOP), ["big/a"]);
+        world.free(LAPTOP, "big/a");
+        world.wait();
+        assert_eq!(world.names(LAPTOP), [""; 0]);
+    });
+}
+
+#[test]
+fn a_rename_neither_downloads_a_freed_directory_nor_ends_an_exclusion() {
+    play(members(2), |world| {
+        world.free(LAPTOP, "d");
+        world.wait();
+        world.rename(NAS, "d", "z");
+        world.wait();
+        assert_eq!(world.names(LAPTOP), ["a", "b.txt", "m/a", "m/b"]);
+        world.keep_only("z");
+        world.exclude(LAPTOP, "private");
+        world.write(LAPTOP, "private/key");
+        world.rename(NAS, "z", "private");
+        world.wait();
+        assert_eq!(world.why(LAPTOP, "private/key"), Why::Excluded);
+    });
+}
+
+#[test]
+fn why_follows_a_file_from_its_save_to_its_deletion() {
+    play(members(2), |world| {
+        world.crash(NAS, 0);
+        world.write(LAPTOP, "new");
+        assert_eq!(world.why(LAPTOP, "new"), Why::Unscanned);
+        world.wait();
+        let nas = [id_of(NAS)];
+        assert!(matches!(world.why(LAPTOP, "new"), Why::Published(all) if all.awaited == nas));
+        assert!(matches!(world.why(LAPTOP, "a"), Why::Published(all) if all.confirmed == nas));
+        world.boot(NAS);
+        world.delete(LAPTOP, "a");
+        world.wait();
+        assert!(matches!(world.why(LAPTOP, "new"), Why::Published(all) if all.confirmed == nas));
+        assert_eq!(world.why(NAS, "a"), Why::Absent(Some("m1".into())));
+        world.pace(LAPTOP).expect("a version waits");
+        assert!(
+            matches!(world.why(LAPTOP, "database1"), Why::Paced(until) if until > world.row(LAPTOP).now_ms)
+        );
+        world.set_role(LAPTOP, kith_folders::mesh::access::FolderRole::Read);
+        world.write(LAPTOP, "d/a");
+        world.wait();
+        assert_eq!(world.why(LAPTOP, "d"), Why::Withheld(Cause::ReceiveOnly));
+    });
+}
