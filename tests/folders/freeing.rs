@@ -95,7 +95,10 @@ fn a_restore_that_leaves_out_files_fails_and_names_the_device_that_has_them() {
     let [mut nas, lap] = on_demand(["nas", "lap"], &[("2023/a", b"a"), ("2024/b", b"b")]);
     lap.folder(&["include", "notes/2024"]);
     lap.until_has("2024/b", "b");
-    assert!(lap.folder(&["versions", "notes"]).contains("2023/a"));
+    assert_eq!(
+        lap.folder_json(&["versions", "notes/2023/a"])["versions"][0]["holders"][0]["label"],
+        "nas"
+    );
     nas.sh("rm notes/2024/b");
     sync(&[&nas, &lap]);
     lap.folder(&["restore", "notes"]);

@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::FolderView;
 use super::exclusions::{Actions, PATHS_MAX, PAUSE, PUBLISHED_WITHIN, has_files, renamed};
 use super::members::WANTS_MAX;
+use crate::folders::conflict::original_of;
 use crate::folders::entry::Entry;
 use crate::folders::filter::{PathState, Selection};
 use crate::folders::index::{FolderPath, above, is_within};
@@ -92,6 +93,8 @@ pub(super) struct Inclusions {
     check_at: Option<Time>,
     /// Whether a file that should follow may have been declined.
     has_missed: bool,
+    /// The files whose conflict copies were declined. These follow once the file is kept.
+    contested: BTreeSet<String>,
 }
 
 impl Inclusions {
@@ -119,7 +122,17 @@ impl Inclusions {
         }
     }
 
+    /// A path has come into the index.
+    pub fn note_kept(&mut self, path: &str, now: Time) {
+        if self.contested.remove(path) {
+            self.recheck(now);
+        }
+    }
+
     pub fn note_declined(&mut self, path: &str, entry: &Entry) {
+        if self.contested.len() < PATHS_MAX {
+            self.contested.extend(original_of(path));
+        }
         for directory in above(path) {
             if let Some(one) = self.candidates.get_mut(directory)
                 && one.is_asked

@@ -463,6 +463,7 @@ impl Folder {
             self.members.values_mut().for_each(|member| member.receipt.remove(path, &self.index));
         }
         self.puller.wants.unblock_around(path);
+        self.inclusions.note_kept(path, turn.now);
     }
 
     fn state_changed(&mut self, now: Time) {

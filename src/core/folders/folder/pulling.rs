@@ -235,6 +235,20 @@ impl Folder {
         better
     }
 
+    /// Forgets a want. If its path is left out by now, its holders must not count this as a copy.
+    fn decline_want(&mut self, path: &FolderPath, turn: &mut Turn) {
+        if let Some(want) = self.puller.wants.get(path).filter(|want| want.entry.kind.has_content())
+            && let Some((why, _)) = rules::decline(&self.view(), path, &want.entry)
+        {
+            want.holders
+                .clone()
+                .iter()
+                .for_each(|holder| self.note_untaken(holder, path, Some(why)));
+            self.inclusions.recheck(turn.now);
+        }
+        self.drop_want(path, turn);
+    }
+
     /// Forgets a want. The disk must not have begun to make the change.
     pub(super) fn drop_want(&mut self, path: &FolderPath, turn: &mut Turn) {
         self.end_attempt(path, turn);
@@ -337,7 +351,7 @@ impl Folder {
             self.puller.start((path, want), export, &self.publisher, &self.view(), turn);
         self.log(path, cause.clone(), turn);
         match start {
-            Start::Drop => self.drop_want(path, turn),
+            Start::Drop => self.decline_want(path, turn),
             Start::Overrule => self.overrule(path, turn),
             Start::Fail => self.fail(path, &cause.to_string(), false, turn),
             Start::Wait => self.puller.wants.wait(path, &cause.to_string(), true, turn.now),
@@ -575,10 +589,11 @@ impl Folder {
                 self.fail_to_write(path, &why, turn);
             }
         }
-        let directory =
-            self.puller.wants.get(path).is_some_and(|want| want.entry.kind == Kind::Directory);
-        if !self.view().keeps(path, directory) {
+        let wanted =
+            self.puller.wants.get(path).map_or_else(Entry::unknown, |want| want.entry.clone());
+        if rules::decline(&self.view(), path, &wanted).is_some() {
             self.park_left_out(turn);
+            self.recheck(turn);
         }
     }
 

@@ -331,7 +331,7 @@ impl Folder {
         });
         let rows: Vec<FolderPath> = rows.map(|(path, _)| path).collect();
         for path in &wants {
-            self.end_restore_of(path, Err("it is ignored"), turn);
+            self.end_restore_of(path, Err("it is not synced here any more"), turn);
             self.drop_want(path, turn);
         }
         for path in &rows {
@@ -346,7 +346,9 @@ impl Folder {
             || self.publisher.settling.is_pending()
             || self.replicas.owed() > 0;
         self.inclusions.advance(&mut actions, is_busy, &view!(self), turn.now);
-        self.puller.departed.expire(turn.now);
+        if self.puller.wants.len() == 0 {
+            self.puller.departed.expire(turn.now);
+        }
         if actions.recheck {
             self.replicas.touch_all();
             self.recheck(turn);

@@ -262,6 +262,9 @@ impl<'a> FolderView<'a> {
 
     /// Whether a member kept the whole folder when it last reported.
     pub fn is_kept_by(&self, id: &NodeId) -> bool {
+        if let Some(progress) = self.members.get(id).and_then(|member| member.progress) {
+            return !progress.partial;
+        }
         let record = self.state.members.get(id);
         record.is_some_and(|record| record.last_contact_ms > 0 && !record.partial && !record.legacy)
     }

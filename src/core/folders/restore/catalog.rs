@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::snapshot::Snapshot;
 use super::{FileVersion, LISTED_MAX, Refusal, Timelines, Versions};
 use crate::folders::Holder;
+use crate::folders::entry::Entry;
 use crate::folders::history::{Fate, Listed, Record};
-use crate::folders::index::{FolderPath, Index, Row, is_within};
+use crate::folders::index::{FolderPath, Index, Row, Seen, is_within};
 use crate::mesh::NodeId;
 use crate::pieces::names::check_path;
 
@@ -82,6 +83,8 @@ pub struct Catalog {
     pub paths: BTreeMap<FolderPath, Vec<Candidate>>,
     /// When each current file came into this node's index, Unix milliseconds. Only a restore by time asks for that.
     pub current_since_ms: BTreeMap<FolderPath, u64>,
+    /// The current files that this device does not keep. Only a listing has them.
+    elsewhere: BTreeMap<FolderPath, FileVersion>,
     /// For a restore by time, unless the time means this disk.
     pub snapshot: Option<Snapshot>,
     /// The states of the path that was asked for.
@@ -124,6 +127,22 @@ impl Catalog {
         }
         let count = self.snapshot.as_ref().map_or(0, Snapshot::len).max(self.versions);
         if count > VERSIONS_MAX { Err(Refusal::TooMany) } else { Ok(()) }
+    }
+
+    /// Notes a holder's current file at a path that this device does not keep.
+    pub fn add_elsewhere(&mut self, holder: Holder, Listed { path, record, .. }: &Listed) {
+        if self.elsewhere.len() >= VERSIONS_MAX {
+            return;
+        }
+        let Seen { kind, modified_ns } = record.seen.clone();
+        let row =
+            Row::new(Entry { kind, modified_ns, by: record.by.clone(), ..Entry::unknown() }, None);
+        let new = FileVersion { here: false, ..describe_current(path, &row) };
+        let known = self.elsewhere.entry((&**path).into()).or_insert_with(|| new.clone());
+        if known.modified_ns < modified_ns {
+            *known = new;
+        }
+        known.holders.extend((known.kind == record.seen.kind).then_some(holder));
     }
 
     fn add_state(&mut self, source: Source, record: &Record) {
@@ -241,8 +260,10 @@ impl Catalog {
         let all = own.into_iter().chain(self.paths.keys()).flat_map(|path| {
             let row = index.get(path);
             let row = row.as_ref();
-            let current =
-                row.filter(|row| row.kind().has_content()).map(|row| describe_current(path, row));
+            let current = row
+                .filter(|row| row.kind().has_content())
+                .map(|row| describe_current(path, row))
+                .or_else(|| self.elsewhere.get(path).cloned());
             let earlier = self
                 .numbered(path, row)
                 .map(|(number, candidate)| candidate.describe(path, number));

@@ -12,7 +12,7 @@ use crate::folders::filter::PathState;
 use crate::folders::folder::replicas::Replicas;
 use crate::folders::folder::{FolderView, Turn};
 use crate::folders::frame::FolderFrame;
-use crate::folders::history::{Cursor, Listed};
+use crate::folders::history::{Cursor, Fate, Listed};
 use crate::folders::index::{FolderPath, is_within};
 use crate::folders::restore::catalog::{Catalog, Source};
 use crate::folders::restore::plan::{Plan, plan};
@@ -178,10 +178,20 @@ impl Job {
             is_dated: is_dated && ahead_ms.unsigned_abs() <= SKEW_MS_MAX,
         });
         let valid = records.into_iter().filter(|listed| check_path(&listed.path).is_ok());
-        let wanted = valid.filter(|Listed { path, record, .. }| {
+        let wanted = Vec::from_iter(valid.filter(|listed| {
+            let Listed { path, record, .. } = listed;
             match (folder.state_of(path, record.seen.kind == Kind::Directory), &self.options) {
                 (PathState::Ignored, _) => false,
-                (PathState::Kept, _) | (_, None) => true,
+                (PathState::Kept, _) => true,
+                (PathState::Excluded | PathState::OnDemand, None) => {
+                    if let Source::Member { id, trusted: true, .. } = source
+                        && record.fate == Fate::Current
+                        && record.seen.kind.has_content()
+                    {
+                        catalog.add_elsewhere(id, listed);
+                    }
+                    true
+                }
                 (PathState::Excluded | PathState::OnDemand, Some(options)) => {
                     if is_within(path, &self.path)
                         && may_concern(options, record, ahead_ms, folder)
@@ -193,8 +203,8 @@ impl Job {
                     false
                 }
             }
-        });
-        catalog.add(&self.path, source, wanted)?;
+        }));
+        catalog.add(&self.path, source, wanted.into_iter())?;
         if let Some(next) = next {
             let paths = u32::try_from(folder.index.len()).unwrap_or(u32::MAX);
             if peer.is_some() && turn.now.since(begun) > PATIENCE + LISTING_PER_PATH * paths {

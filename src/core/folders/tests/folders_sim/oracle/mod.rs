@@ -76,7 +76,13 @@ impl World {
     pub fn check_all_is_claimed(&mut self) {
         self.survey_replicas();
         let holders = Vec::from_iter(self.holders());
-        let folder = BTreeSet::from_iter(holders.iter().flat_map(|one| self.shared_on(*one)));
+        let mut versions = Vec::from_iter(holders.iter().flat_map(|one| self.shared_on(*one)));
+        // Saves are numbered, and the last one of a path replaces the others.
+        versions.sort_by_key(|file| file.kind.content().map(|content| content.hash));
+        let latest = std::collections::BTreeMap::from_iter(
+            versions.into_iter().map(|file| (file.path.clone(), file)),
+        );
+        let folder = BTreeSet::from_iter(latest.into_values());
         let is_complete = |one: &&Device| self.shared_on(**one) == folder;
         let has_its_part = |one: &Device| {
             let there = self.shared_on(*one);
