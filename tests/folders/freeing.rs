@@ -27,6 +27,13 @@ fn a_freed_directory_stays_empty_across_a_restart_and_sends_what_is_put_there() 
     assert_eq!(lap.status()["freed"], json!(["2024", "d"]));
     assert_refused(lap.try_folder(&["free", "notes/2024/key"]), "would be sent");
 
+    assert_refused(lap.try_folder(&["free", "notes/d", "notes/2024/key"]), "free this path alone");
+    assert_refused(lap.try_folder(&["free", "notes/D"]), "there is d");
+    lap.folder(&["include", "notes/2024/*"]);
+    lap.folder(&["include", "notes/2024"]);
+    sync(&[&nas, &lap]);
+    assert_eq!((lap.files().len(), nas.read("2024/key")), (4, None));
+
     lap.folder(&["free", "notes"]);
     sync(&[&lap, &nas]);
     assert_eq!((names(&lap.files()), nas.files().len()), (vec!["2024/key"], 4));

@@ -80,6 +80,7 @@ fn why_gives_each_reason_and_the_debug_log_each_decision() {
     assert_why(&lap, "d", "unreadable", "d/locked");
     assert_why(&lap, "big", "on_demand", "folder include");
     assert_why(&nas, "big", "only_here", "not kept by lap");
+    assert_why(&nas, "", "only_here", "because of big");
     assert_why(&lap, "own/a", "excluded", "because of own");
     assert_why(&nas, "old", "deleted", "by lap");
     lap.folder(&["pause", "notes"]);

@@ -165,7 +165,7 @@ fn words(why: &Why, about: &str, found: &FoundPath, view: &View) -> Words {
         Why::OnDemand => (
             "on_demand",
             "it is on demand: only what is saved here, or is here already, is synced".into(),
-            include("downloads it"),
+            include("syncs all that is there"),
         ),
         Why::Paused => ("paused", "the folder is paused".into(), run("resume", "ends the pause")),
         Why::Stopped(why) => {
@@ -242,12 +242,15 @@ fn words(why: &Why, about: &str, found: &FoundPath, view: &View) -> Words {
     }
 }
 
-fn published(Spread { confirmed, awaited, declining, caveat }: &Spread, view: &View) -> Words {
+fn published(
+    Spread { confirmed, awaited, declining, except, caveat }: &Spread,
+    view: &View,
+) -> Words {
     let (reason, start, remedy) = if !awaited.is_empty() {
         (
             "waiting",
             format!("it is waiting for {}", names(awaited, view)),
-            Some(format!("switch on {}, or run {KITH} folder why there", names(awaited, view))),
+            Some(format!("if {} is on, run {KITH} folder why there", names(awaited, view))),
         )
     } else if confirmed.is_empty() {
         (
@@ -262,6 +265,7 @@ fn published(Spread { confirmed, awaited, declining, caveat }: &Spread, view: &V
         Some(start),
         (!confirmed.is_empty()).then(|| format!("confirmed by {}", names(confirmed, view))),
         (!declining.is_empty()).then(|| format!("not kept by {}", names(declining, view))),
+        (!except.is_empty()).then(|| format!("except for {}", first_few(except))),
         caveat.map(|why| {
             format!(
                 "a newer version may exist, because {}",

@@ -130,6 +130,7 @@ async fn look_up_paths(
 #[derive(Clone, Copy, Default)]
 struct Name {
     is_directory: bool,
+    /// Whether it is excluded or ignored, and is not a file that only members have.
     is_left_out: bool,
 }
 
@@ -186,7 +187,7 @@ impl Tree {
             result.matches.push(result.path.clone());
             return Ok(result);
         }
-        let mut matches = BTreeSet::new();
+        let mut matches = BTreeMap::new();
         let mut similar = Vec::new();
         let mut open = BTreeSet::from([(String::new(), &*found.path)]);
         while let Some((directory, rest)) = open.pop_first() {
@@ -214,14 +215,21 @@ impl Tree {
             }
             for name in selected {
                 if below.is_empty() {
-                    matches.insert(join(&directory, name));
+                    matches.insert(join(&directory, name), names[name].is_left_out);
                 } else if names[name].is_directory {
                     open.insert((join(&directory, name), below));
                 }
             }
         }
         result.is_pattern |= matches.is_empty() && found.path.contains('*');
-        result.matches = matches.iter().map(|path| outside(path)).collect();
+        // A pattern that also matches ordinary files is not meant for the private ones among them.
+        if result.is_pattern
+            && !self.with_deleted
+            && matches.values().any(|is_left_out| !is_left_out)
+        {
+            matches.retain(|_, is_left_out| !*is_left_out);
+        }
+        result.matches = matches.keys().map(|path| outside(path)).collect();
         result.note = self.note(context, &found.path, &result, &similar);
         Ok(result)
     }
@@ -252,7 +260,7 @@ impl Tree {
             parts.push(format!("in another letter case, there is {}", first_few(similar)));
         }
         if !self.with_deleted && (result.is_pattern || is_missing && typed.contains(['?', '['])) {
-            parts.push("a pattern covers only the files that exist now; to leave out future ones, add it to .kithignore".into());
+            parts.push("a pattern covers only the files that exist now; a pattern in .kithignore lasts, and ignores its files on all devices".into());
         }
         (!parts.is_empty()).then(|| parts.join("; "))
     }
@@ -319,18 +327,23 @@ impl Tree {
                     }
                 };
             self.silent.extend(silent);
-            let rules = filter.selection.rules_below(directory).map(|(path, _)| (&**path, false));
-            let items = listing
-                .items
-                .iter()
-                .map(|one| (&*one.item.path, one.item.shape == Shape::Directory));
+            let rules =
+                filter.selection.rules_below(directory).map(|(path, _)| (&**path, false, true));
+            let items = listing.items.iter().map(|one| {
+                (&*one.item.path, one.item.shape == Shape::Directory, one.here.is_some())
+            });
             // A path that is only reserved by a rule can be named, too.
-            for (path, is_directory) in rules.filter(|_| query.after.is_none()).chain(items) {
+            for (path, is_directory, is_local) in
+                rules.filter(|_| query.after.is_none()).chain(items)
+            {
                 add(
                     names,
                     directory,
                     path,
-                    Name { is_directory, is_left_out: filter.ignores(path, is_directory) },
+                    Name {
+                        is_directory,
+                        is_left_out: is_local && filter.ignores(path, is_directory),
+                    },
                 );
             }
             query.after = listing.next;
@@ -350,7 +363,7 @@ fn add(names: &mut Names, directory: &str, path: &str, new: Name) {
         .map_or((rest, new), |(name, _)| (name, Name { is_directory: true, is_left_out: false }));
     let known = names.entry(name.to_owned()).or_default();
     known.is_directory |= new.is_directory;
-    known.is_left_out |= new.is_left_out;
+    known.is_left_out = new.is_left_out;
 }
 
 #[cfg(test)]

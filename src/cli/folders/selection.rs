@@ -1,12 +1,14 @@
 //! `folder include`, `exclude` and `free`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use super::call_and_print;
 use super::matching::{look_up, targets};
 use super::naming::is_missing;
 use crate::api::folders::{
-    AskExclude, AskFolderPath, AskFree, AskSelect, Excluded, FolderListing, Freed, SelectRule,
+    AskExclude, AskFolderPath, AskFree, AskSelect, Excluded, FolderListing, Freed, PathMatches,
+    SelectRule,
 };
 use crate::api::op;
 use crate::api::shapes::Shaped;
@@ -23,16 +25,18 @@ use crate::text::{first_few, quantity, size};
 /// Up to this many included paths are each listed, to tell their size.
 const SIZED_MAX: usize = 16;
 
-/// Acts on the paths of each folder together, also after a failure.
+/// Acts on the paths of each folder together, also after a failure. If they must exist, a plain
+/// path without a match fails like a pattern.
 fn for_each_folder(
     client: &Client,
-    args: &SomePaths,
+    (args, must_exist): (&SomePaths, bool),
     mut act: impl FnMut(Vec<String>) -> Result<(), CliError>,
 ) -> Result<(), CliError> {
     let mut folders: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let mut results = Vec::new();
     for found in look_up(client, &args.paths, false)? {
-        results.push(targets(&found).map(|paths| {
+        let is_pattern = found.is_pattern || must_exist && found.folder.is_some();
+        results.push(targets(&PathMatches { is_pattern, ..found.clone() }).map(|paths| {
             folders.entry(found.folder.unwrap_or(found.path)).or_default().extend(paths)
         }));
     }
@@ -76,7 +80,7 @@ fn json(body: &impl serde::Serialize) -> String {
 }
 
 pub fn include(client: &Client, args: &SomePaths) -> Result<(), CliError> {
-    for_each_folder(client, args, |paths| {
+    for_each_folder(client, (args, false), |paths| {
         let sizes = Vec::from_iter(paths.iter().map(|path| {
             let request =
                 op::folder_listing().with("folder", path).with("to", path).with("limit", 1);
@@ -86,7 +90,14 @@ pub fn include(client: &Client, args: &SomePaths) -> Result<(), CliError> {
                 expected(client.call(&request))
             }
         }));
+        let before = private_below(client, &paths)?;
         let results = select(client, SelectRule::Include, &paths)?;
+        if !before.is_empty() {
+            let ended = Vec::from_iter(&before - &private_below(client, &paths)?);
+            if !ended.is_empty() {
+                print_note(&format!("note: no longer excluded or private: {}", first_few(&ended)));
+            }
+        }
         CliError::gravest(paths.iter().zip(sizes).zip(results).map(|((path, size), done)| {
             let done = done?.result;
             print(&if args.json {
@@ -106,7 +117,7 @@ pub fn exclude(client: &Client, args: &SomePaths, free: bool) -> Result<(), CliE
         announce_freeing();
     }
     let rule = if free { SelectRule::ExcludeAndFree } else { SelectRule::Exclude };
-    for_each_folder(client, args, |paths| {
+    for_each_folder(client, (args, false), |paths| {
         let missing = Vec::from_iter(paths.iter().map(|path| is_missing(path.as_ref())));
         let results = select(client, rule, &paths)?;
         CliError::gravest(paths.iter().zip(missing).zip(results).map(|((path, is_missing), done)| {
@@ -123,7 +134,7 @@ pub fn free(client: &Client, args: &SomePaths) -> Result<(), CliError> {
     if !args.json {
         announce_freeing();
     }
-    for_each_folder(client, args, |paths| {
+    for_each_folder(client, (args, true), |paths| {
         let named = first_few(&paths);
         let freed =
             call_and_print(client, &op::free_paths(&AskFree { paths }), args.json, table::freed)?;
@@ -160,6 +171,17 @@ fn verdict(freed: &Freed, kept: u64, what: &str, remedy: &str) -> Result<(), Cli
         None => (format!("{} must stay", quantity(kept, "file")), remedy),
     };
     Err(CliError::new(Exit::Failed, what, why, remedy))
+}
+
+/// The excluded and private paths below some others.
+fn private_below(client: &Client, paths: &[String]) -> Result<BTreeSet<String>, CliError> {
+    let paths = BTreeSet::from_iter(paths.iter().map(Path::new));
+    let folders = super::naming::list(client)?;
+    let all = folders.iter().flat_map(|one| {
+        one.excluded.iter().chain(&one.withheld).map(|path| Path::new(&one.path).join(path))
+    });
+    let below = all.filter(|path| path.ancestors().skip(1).any(|above| paths.contains(above)));
+    Ok(below.map(|path| path.display().to_string()).collect())
 }
 
 /// What an included path brings, as the end of a sentence.

@@ -84,6 +84,8 @@ pub struct Spread {
     pub awaited: Vec<NodeId>,
     /// Those that have all that they take, but not this.
     pub declining: Vec<NodeId>,
+    /// The excluded, private and freed paths below it, to which this does not apply.
+    pub except: Vec<String>,
     /// Why a newer version may exist.
     pub caveat: Option<Reason>,
 }

@@ -259,7 +259,7 @@ fn readings(line: &[u8]) -> Vec<u8> {
 }
 
 /// What a path is on one device. The states are ordered by how much of it is synced.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PathState {
     /// It is no part of the folder.
     Ignored,

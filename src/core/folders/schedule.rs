@@ -432,6 +432,16 @@ impl Schedule {
             || !self.moving.is_empty()
     }
 
+    /// The same at and below one path.
+    pub fn is_behind_at(&self, path: &str) -> bool {
+        let running = self.running.values().flat_map(|one| match &one.scope {
+            Scope::Paths(targets) => &targets[..],
+            _ => &[],
+        });
+        let mut paths = self.paths.keys().chain(running.map(|target| &target.path));
+        self.is_reading_all() || paths.any(|other| is_within(other, path) || is_within(path, other))
+    }
+
     /// Somebody waits for the latest saves. Any scan also shows whether the root is still there.
     pub fn flush(&mut self, now: Time) {
         self.pacing.release_all(now);

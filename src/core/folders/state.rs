@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::copies::CopiesMemo;
+use super::filter::PathState;
 use super::removal::RemovalRecord;
 use super::replica::status::ReplicaMemo;
 use super::safety::SafetyMemo;
@@ -59,6 +60,9 @@ pub struct FolderState {
     /// What is needed to follow renamed directories. It is saved separately, too.
     #[serde(skip)]
     pub renames: Renames,
+    /// The renames that the selection may have yet to follow. They are saved apart.
+    #[serde(skip)]
+    pub pending_renames: Vec<PendingRename>,
 }
 
 /// What is needed to follow renamed directories.
@@ -169,4 +173,14 @@ impl FolderState {
         let reported = self.removals.values().filter(|record| record.reported);
         mass.chain(reported.map(|record| (record.at_ms, u64::MAX))).collect()
     }
+}
+
+/// A rule of the selection whose path may have been renamed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PendingRename {
+    pub(super) from: String,
+    pub(super) to: String,
+    pub(super) state: PathState,
+    /// For an include, how many of its files were moved, and when the first one was.
+    pub(super) moved: (usize, u64),
 }

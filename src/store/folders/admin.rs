@@ -96,9 +96,12 @@ pub enum AddError {
     WithheldAbove(String),
     /// Freeing the path would publish its files.
     #[error(
-        "{0} is excluded or private, and its files here would be sent; include it first, or use exclude --free"
+        "{0} is excluded or private, and its files here would be sent; to remove those that a member has, use exclude --free"
     )]
     WouldPublish(String),
+    /// A pattern may have matched an exclusion.
+    #[error("{0} is excluded; to end that exclusion, free this path alone")]
+    ExcludedAmong(String),
     /// Too many paths are excluded.
     #[error(
         "the limit of {EXCLUDED_MAX} excluded, included and freed paths is reached; name their directory instead"
@@ -196,6 +199,7 @@ impl FolderStore {
             (Item::Health, encode(&Health { indexed_until_ms, ..Health::default() })),
             (Item::State, encode(&state)),
             (Item::Safety, encode(&state.safety)),
+            (Item::PendingRenames, encode(&state.pending_renames)),
             (Item::Guard, encode(&guard)),
             (Item::Privacy, encode(&privacy)),
             (Item::Generation, encode(&0u64)),

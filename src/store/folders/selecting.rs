@@ -40,8 +40,13 @@ impl FolderStore {
         let valid = paths.iter().zip(&refusals).filter(|(_, why)| why.is_none());
         let paths = BTreeSet::from_iter(valid.map(|(path, _)| path.to_string()));
         if choice == Choice::Include {
+            // Undoing a free must not publish what the free has left private.
+            let selection = self.options(id).selection.without(&locked(&site.guard).saved.withheld);
+            let (freed, paths): (BTreeSet<_>, _) =
+                paths.into_iter().partition(|path| selection.is_freed(path));
             site.change_selection(|options| {
-                paths.iter().for_each(|path| options.selection.include(path))
+                freed.iter().for_each(|path| options.selection.unfree(path));
+                paths.iter().for_each(|path| options.selection.include(path));
             })?;
             return Ok((site.follow_inclusion(&paths)?, refusals));
         }
@@ -95,6 +100,9 @@ impl FolderStore {
         let root = open_root(&site).map_err(unusable(&site.root))?;
         let filter = &root.conditions.filter;
         for path in paths.iter().filter(|path| filter.selection.excludes(path)) {
+            if paths.len() > 1 {
+                return Err(AddError::ExcludedAmong(path.clone()));
+            }
             let mut has_files = is_covered(path, &locked(&site.guard).saved.withheld);
             let walked = Walk::new(&root, usize::MAX).run(path, &mut |file, meta| {
                 has_files |= meta.mounted || !meta.is_dir() && !filter.is_litter(file);

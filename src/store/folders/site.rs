@@ -263,6 +263,7 @@ impl Site {
             items.push((Item::Replicas, encode(&state.replicas)));
             items.push((Item::Copies, encode(&state.copies)));
             items.push((Item::Renames, encode(&state.renames)));
+            items.push((Item::PendingRenames, encode(&state.pending_renames)));
             if !state.removals.is_empty() {
                 items.push((Item::Removals, encode(&state.removals)));
             }

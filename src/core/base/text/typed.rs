@@ -139,6 +139,11 @@ pub fn composed(name: &str) -> String {
     name.nfc().collect()
 }
 
+/// The reverse of [`composed`].
+pub fn decomposed(name: &str) -> String {
+    name.nfd().collect()
+}
+
 /// The hex digits of an id in lower case. The id may be written as it is printed: `6e5235f3`, `6E5235F3…`, or after a
 /// name as in `Jörg (6e5235f3)`. A whole id may have line breaks.
 pub fn id_digits(text: &str) -> Option<String> {

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{PathState, is_covered, is_rules_file, paths_below, split};
 use crate::folders::conflict::original_of;
 use crate::folders::index::above;
+use crate::text::typed::{composed, decomposed};
 
 /// The rules that `folder include`, `exclude` and `free` have made. The deepest one decides.
 ///
@@ -34,12 +35,25 @@ impl Selection {
             return root;
         }
         let rule = std::iter::once(path).chain(above(path)).find_map(|path| {
-            self.sets()
-                .into_iter()
-                .find(|(set, _)| set.contains(path))
-                .map(|(_, state)| (path, state))
+            let exact =
+                self.sets().into_iter().find(|(set, _)| set.contains(path)).map(|(_, state)| state);
+            let state = exact.or_else(|| self.excluded_as(path).map(|_| PathState::Excluded));
+            Some((path, state?))
         });
         rule.unwrap_or(root)
+    }
+
+    /// The exclusion of a path in another Unicode form. It may be older than the path.
+    fn excluded_as(&self, path: &str) -> Option<String> {
+        if path.is_ascii() || self.excluded.is_empty() {
+            return None;
+        }
+        // The directories that existed when it was typed are spelled as they are.
+        let starts = above(path).map(str::len).chain([0]);
+        let mut forms = starts.flat_map(|at| {
+            [composed, decomposed].map(|form| path[..at].to_owned() + &form(&path[at..]))
+        });
+        forms.find(|form| self.excluded.contains(form))
     }
 
     fn sets(&self) -> [(&BTreeSet<String>, PathState); 3] {
@@ -138,8 +152,23 @@ impl Selection {
 
     /// Returns a path to on demand. The exclusions below it stay, because they keep files private.
     pub fn free(&mut self, path: &str) {
-        let below = self.replace(path, PathState::OnDemand);
-        below.iter().for_each(|(path, state)| self.set(path, PathState::OnDemand.min(*state)));
+        self.replace_synced(path, PathState::OnDemand);
+    }
+
+    /// The reverse of [`Selection::free`].
+    pub fn unfree(&mut self, path: &str) {
+        self.replace_synced(path, PathState::Kept);
+    }
+
+    /// Whether a path is at or below a freed one.
+    pub fn is_freed(&self, path: &str) -> bool {
+        self.freed.contains(self.rule(path).0)
+    }
+
+    fn replace_synced(&mut self, path: &str, state: PathState) {
+        for (path, old) in self.replace(path, state) {
+            self.set(&path, if old == PathState::Excluded { old } else { state });
+        }
     }
 
     /// Gives a renamed path its rule. This ends no exclusion.
@@ -161,6 +190,9 @@ impl Selection {
     fn remove(&mut self, path: &str) {
         for set in [&mut self.excluded, &mut self.included, &mut self.freed] {
             set.remove(path);
+        }
+        if let Some(other) = self.excluded_as(path) {
+            self.excluded.remove(&other);
         }
     }
 
@@ -224,6 +256,18 @@ mod tests {
             assert!(selection.excludes(path), "{path}");
         }
         assert!(selection.without(&["a/b".into()].into()).excludes("a/b/x.txt"));
+    }
+
+    #[test]
+    fn an_exclusion_covers_both_unicode_forms() {
+        let mut selection = Selection::default();
+        selection.exclude("Bu\u{308}cher/Café");
+        assert!(
+            selection.excludes("Bu\u{308}cher/Cafe\u{301}/key")
+                && !selection.excludes("Bu\u{308}cher/Cafe")
+        );
+        selection.include("Bu\u{308}cher/Cafe\u{301}");
+        assert!(selection.is_empty());
     }
 
     #[test]

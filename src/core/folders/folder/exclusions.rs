@@ -12,7 +12,7 @@ use crate::folders::entry::Entry;
 use crate::folders::filter::{PathState, Selection, is_rules_file};
 use crate::folders::index::{FolderPath, above, fnv1a, is_within};
 use crate::folders::member::Member;
-use crate::folders::state::FolderState;
+use crate::folders::state::{FolderState, PendingRename};
 use crate::mesh::Time;
 
 /// Maximum number of remembered deletions. Any one of a directory is enough.
@@ -47,6 +47,8 @@ enum Step {
 pub(super) struct Actions {
     /// Have the members send their entries again.
     pub recheck: bool,
+    /// Scan for the files that were not published meanwhile.
+    pub rescan: bool,
     pub rules: Vec<(String, PathState)>,
 }
 
@@ -97,10 +99,20 @@ pub(super) fn has_files(path: &str, folder: &FolderView) -> bool {
     })
 }
 
+fn syncs_more_than(state: PathState, path: &str, folder: &FolderView) -> bool {
+    folder.state_of(path, true) != PathState::Ignored
+        && folder.selection().is_some_and(|all| all.state(path) > state)
+}
+
 impl Exclusions {
     /// Takes its share of a saved state.
-    pub fn take_from(state: &mut FolderState) -> Exclusions {
+    pub fn take_from(state: &mut FolderState, now: Time) -> Exclusions {
+        let pending = state.pending_renames.extract_if(.., |one| one.state != PathState::Kept);
+        let candidates = pending.map(|PendingRename { from, to, state, .. }| {
+            (to.into(), Candidate { from: from.into(), state, step: Step::Settling, since: now })
+        });
         Exclusions {
+            candidates: candidates.collect(),
             once_excluded: std::mem::take(&mut state.renames.once_excluded),
             ..Exclusions::default()
         }
@@ -108,13 +120,18 @@ impl Exclusions {
 
     pub fn save_to(&self, state: &mut FolderState) {
         state.renames.once_excluded = self.once_excluded.clone();
+        state.pending_renames.extend(self.candidates.iter().map(|(to, one)| PendingRename {
+            from: one.from.to_string(),
+            to: to.to_string(),
+            state: one.state,
+            moved: (0, 0),
+        }));
     }
 
     /// The filter has changed. Returns whether the state must be saved.
     pub fn follow_filter(&mut self, folder: &FolderView) -> bool {
-        self.candidates.retain(|path, _| {
-            folder.keeps(path, true) && folder.selection().is_none_or(|all| !all.defers(path))
-        });
+        let was_pending = self.is_pending();
+        self.candidates.retain(|path, one| syncs_more_than(one.state, path, folder));
         let before = self.once_excluded.len();
         if before > PATHS_MAX {
             self.once_excluded.clear();
@@ -122,7 +139,7 @@ impl Exclusions {
         let paths =
             selection(folder).into_iter().flat_map(|all| rules_below(all, "")).take(PATHS_MAX);
         self.once_excluded.extend(paths.map(|(path, _)| fnv1a(path.bytes())));
-        self.once_excluded.len() != before
+        was_pending || self.once_excluded.len() != before
     }
 
     /// Notes a member's entry for a path that is left out.
@@ -198,7 +215,7 @@ impl Exclusions {
             && !self.holds(to)
             && !self.once_excluded.contains(&fnv1a(to.bytes()))
             && !self.refuted.contains(&(from.into(), to.into()))
-            && folder.keeps(to, true)
+            && syncs_more_than(state, to, folder)
             && !has_files(to, folder);
         if is_new {
             self.candidates.insert(
@@ -213,6 +230,12 @@ impl Exclusions {
     pub fn holds(&self, path: &str) -> bool {
         self.is_pending()
             && above(path).chain([path]).any(|path| self.candidates.contains_key(path))
+    }
+
+    /// Whether a path must not be published for now, either.
+    pub fn may_exclude(&self, path: &str) -> bool {
+        let mut candidates = above(path).chain([path]).filter_map(|path| self.candidates.get(path));
+        self.is_pending() && candidates.any(|one| one.state == PathState::Excluded)
     }
 
     pub fn is_pending(&self) -> bool {
@@ -232,6 +255,7 @@ impl Exclusions {
                 {
                     Step::Asking
                 }
+                Step::Asking if folder.member_ids().is_empty() => Step::Refuted,
                 Step::Asking
                     if members().len() == 0
                         || !members().all(|member| member.has_sent_all(now)) =>
@@ -251,6 +275,7 @@ impl Exclusions {
                 actions.recheck = true;
             }
             if next == Step::Refuted {
+                actions.rescan = true;
                 if self.refuted.len() >= PATHS_MAX {
                     self.refuted.clear();
                 }

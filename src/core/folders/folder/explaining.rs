@@ -5,7 +5,7 @@ use super::wants::Stage;
 use crate::folders::cause::Cause;
 use crate::folders::explanation::{Explanation, OnDisk, Spread, Why};
 use crate::folders::filter::PathState;
-use crate::folders::index::is_within;
+use crate::folders::index::{FolderPath, is_within};
 use crate::folders::status::{FolderRow, HoldReason, Presence};
 use crate::mesh::Time;
 
@@ -30,7 +30,29 @@ impl Status<'_> {
         };
         let (about, why) =
             obstacle.unwrap_or_else(|| (path, self.at_rest(path, state, disk, &row)));
+        // If nobody has all of a directory, the file with the fewest copies speaks for it.
+        if disk.is_directory
+            && matches!(&why, Why::Published(all) if all.confirmed.is_empty() && all.awaited.is_empty())
+            && let Some(file) = self.least_copied(path, &row)
+        {
+            let why =
+                self.at_rest(&file, state, &OnDisk { is_directory: false, ..disk.clone() }, &row);
+            return Explanation { state, about: file.to_string(), why };
+        }
         Explanation { state, about: about.to_owned(), why }
+    }
+
+    fn least_copied(&self, directory: &str, row: &FolderRow) -> Option<FolderPath> {
+        let index = self.view.index;
+        let files = index
+            .starting_with(directory)
+            .filter(|(file, row)| is_within(file, directory) && row.kind().has_content());
+        files.map(|(file, _)| file).min_by_key(|file| {
+            row.members
+                .iter()
+                .filter(|one| self.folder.copies.confirms(&one.id, file, index))
+                .count()
+        })
     }
 
     fn outgoing<'a>(
@@ -72,7 +94,7 @@ impl Status<'_> {
             return Some((about, Why::Withheld(folder.why_held(about).unwrap_or(Cause::Settling))));
         }
         let is_unscanned = disk.is_changed && folder.wants.get(path).is_none()
-            || disk.is_directory && self.folder.is_behind();
+            || disk.is_directory && folder.schedule.is_behind_at(path);
         if self.folder.limit_reached && (disk.is_directory || folder.index.get(path).is_none()) {
             return Some((path, Why::Withheld(Cause::FullIndex)));
         }
@@ -95,12 +117,17 @@ impl Status<'_> {
     }
 
     fn at_rest(&self, path: &str, state: PathState, disk: &OnDisk, row: &FolderRow) -> Why {
-        let entry = self.view.index.get(path).map(|row| row.entry);
-        if !disk.exists && entry.is_none() && state == PathState::OnDemand {
+        let mut rows =
+            self.view.index.starting_with(path).filter(|(other, _)| is_within(other, path));
+        let entry = rows.next().map(|(_, row)| row.entry);
+        if !disk.exists && state == PathState::OnDemand {
             return Why::OnDemand;
         }
         let is_file = disk.exists && !disk.is_directory;
         let mut spread = Spread { caveat: row.received().reason(), ..Spread::default() };
+        let rules =
+            disk.filter.selection.rules_below(path).filter(|(_, state)| *state != PathState::Kept);
+        spread.except = rules.map(|(path, _)| path.clone()).collect();
         for holder in &row.members {
             // Only files are confirmed one by one. A deletion needs an empty backlog.
             let is_heard =

@@ -14,6 +14,7 @@ use crate::folders::conflict::original_of;
 use crate::folders::entry::Entry;
 use crate::folders::filter::{PathState, Selection};
 use crate::folders::index::{FolderPath, above, is_within};
+use crate::folders::state::{FolderState, PendingRename};
 use crate::mesh::Time;
 
 /// The two halves of a move are at most this far apart. An older file is only a duplicate.
@@ -98,14 +99,43 @@ pub(super) struct Inclusions {
 }
 
 impl Inclusions {
-    /// A synced file was moved, on any device.
+    /// Takes its share of a saved state.
+    pub fn take_from(state: &mut FolderState, now: Time) -> Inclusions {
+        let pending = state.pending_renames.extract_if(.., |one| one.state == PathState::Kept);
+        let candidates = BTreeMap::from_iter(pending.map(
+            |PendingRename { from, to, moved: (lead, moved_ms), .. }| {
+                (to, Candidate { from, lead, moved_ms, since: now, is_asked: false })
+            },
+        ));
+        Inclusions {
+            check_at: (!candidates.is_empty()).then(|| now + PAUSE),
+            candidates,
+            ..Inclusions::default()
+        }
+    }
+
+    pub fn save_to(&self, state: &mut FolderState) {
+        state.pending_renames.extend(self.candidates.iter().map(|(to, one)| PendingRename {
+            from: one.from.clone(),
+            to: to.clone(),
+            state: PathState::Kept,
+            moved: (one.lead, one.moved_ms),
+        }));
+    }
+
+    pub fn len(&self) -> usize {
+        self.candidates.len()
+    }
+
+    /// A synced file was moved, on any device. Returns whether there is a new candidate.
     pub fn note_move(
         &mut self,
         (old, new): (&str, &str),
         moved_ms: u64,
         selection: &Selection,
         now: Time,
-    ) {
+    ) -> bool {
+        let before = self.len();
         let (from, state) = selection.rule(old);
         if state == PathState::Kept
             && let Some(to) = renamed(from, old, new)
@@ -120,6 +150,7 @@ impl Inclusions {
             candidate.since = now;
             self.check_at.get_or_insert(now + PAUSE);
         }
+        self.len() > before
     }
 
     /// A path has come into the index.
@@ -189,7 +220,8 @@ impl Inclusions {
                 .map(|(old, state)| (format!("{to}{}", &old[one.from.len()..]), state));
             actions.rules.extend(BTreeSet::from_iter(below));
             actions.rules.push((one.from.clone(), PathState::OnDemand));
-            false
+            // The next check finds the old rule gone. Until then, a crash must not lose the new one.
+            now.since(one.since) < PUBLISHED_WITHIN
         });
         self.check_at = (!self.candidates.is_empty()).then(|| now + PAUSE / 4);
     }

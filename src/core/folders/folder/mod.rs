@@ -256,7 +256,8 @@ impl Folder {
             removals: Removals::take_from(&mut state),
             alerts: Alerts::take_from(&mut state),
             damage: Damages::take_from(&mut state),
-            exclusions: Exclusions::take_from(&mut state),
+            exclusions: Exclusions::take_from(&mut state, now),
+            inclusions: Inclusions::take_from(&mut state, now),
             state,
             save_at: first_start.then_some(now),
             saved_at: None,
@@ -267,7 +268,7 @@ impl Folder {
             puller: Puller::default(),
             limit_reached: false,
             members: BTreeMap::new(),
-            inclusions: Inclusions::default(),
+
             restores: Restores::default(),
             upkeep: Upkeep::new(now),
 
@@ -483,6 +484,7 @@ impl Folder {
         self.damage.save_to(&mut state);
         self.removals.save_to(&mut state);
         self.exclusions.save_to(&mut state);
+        self.inclusions.save_to(&mut state);
         self.copies.save_to(&mut state, &view!(self), turn.unix_ms);
         turn.out.push(Effect::SaveState { folder: self.id, state });
     }

@@ -168,8 +168,10 @@ impl Folder {
         {
             let row = Row::new(turn.successor(Some(&row), row.seen()), None);
             self.log(&from, Cause::Moved, turn);
-            if let Some(selection) = view!(self).selection() {
-                self.inclusions.note_move((&from, to), turn.unix_ms, selection, turn.now);
+            if let Some(selection) = view!(self).selection()
+                && self.inclusions.note_move((&from, to), turn.unix_ms, selection, turn.now)
+            {
+                self.save_at = Some(turn.now);
             }
             self.save(&from, RowUpdate::Moved(row.clone()), turn);
             self.set(&from, row, &[], turn);

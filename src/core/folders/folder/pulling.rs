@@ -111,7 +111,10 @@ impl Folder {
         let Some(selection) = selection.filter(|all| all.has_on_demand()) else { return };
         let departed = &mut self.puller.departed;
         if let Some(from) = departed.origin(entry) {
-            self.inclusions.note_move((from, path), entry.version.latest(), selection, turn.now);
+            if self.inclusions.note_move((from, path), entry.version.latest(), selection, turn.now)
+            {
+                self.save_at = Some(turn.now);
+            }
         } else if !entry.kind.is_live()
             && let Some(old) = self.index.get(path).filter(|row| row.entry.kind.has_content())
             && (departed.add(path, &old.entry, entry, turn.now) || peer.member().is_none())

@@ -122,6 +122,7 @@ impl Folder {
                 .extract_if(.., |one| one.known.is_none() && one.now.is_some())
                 .for_each(|one| self.look(&one.path, turn));
         }
+        found.retain(|one| one.known.is_some() || !self.exclusions.may_exclude(&one.path));
         // A repository that is new to the index may explain the other findings.
         let signs = found.extract_if(.., |one| one.known.is_none() && shows_git(&one.path));
         for batch in [signs.collect(), found] {
@@ -345,7 +346,14 @@ impl Folder {
         let is_busy = self.exclusions.is_pending()
             || self.publisher.settling.is_pending()
             || self.replicas.owed() > 0;
+        let pending = self.inclusions.len();
         self.inclusions.advance(&mut actions, is_busy, &view!(self), turn.now);
+        if actions.rescan {
+            self.schedule.rescan(turn.now);
+        }
+        if actions.rescan || pending != self.inclusions.len() {
+            self.state_changed(turn.now);
+        }
         if self.puller.wants.len() == 0 {
             self.puller.departed.expire(turn.now);
         }
@@ -358,8 +366,9 @@ impl Folder {
         }
     }
 
-    /// Gives up the members' changes that an exclusion may be about to cover.
+    /// Gives up the members' changes that an exclusion may be about to cover, and saves that.
     pub(super) fn drop_held_wants(&mut self, turn: &mut Turn) {
+        self.save_at = Some(turn.now);
         let held = self.puller.wants.iter().filter(|(path, want)| {
             want.origin == Origin::Remote && !want.is_applying() && self.exclusions.holds(path)
         });

@@ -252,6 +252,14 @@ impl<'a> Scanner<'a> {
                 }
                 walked.insert(path.clone());
             }
+            if log::log_enabled!(log::Level::Debug)
+                && self.root.conditions.filter.skips(&path, false)
+            {
+                log::debug!(
+                    "{}: {path:?} is ignored, excluded or private, so it is not scanned",
+                    self.site().folder.name
+                );
+            }
             self.report_unselected(&path);
             self.changed.insert(&path, (notice, force));
             self.add_database_of(&path);

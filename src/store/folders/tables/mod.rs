@@ -105,6 +105,8 @@ pub(super) enum Item {
     Copies = 22,
     /// The freed paths, and which exclusions were made to free space.
     Freed = 23,
+    /// [`FolderState::pending_renames`].
+    PendingRenames = 24,
     /// The rule files, the options for ignoring, and how to recognise private files.
     Privacy = 12,
 }
@@ -199,6 +201,7 @@ impl Tables {
             safety,
             copies: self.item(id, Item::Copies)?.unwrap_or_default(),
             renames: self.item(id, Item::Renames)?.unwrap_or_default(),
+            pending_renames: self.item(id, Item::PendingRenames)?.unwrap_or_default(),
             replicas,
             removals,
             alerts,

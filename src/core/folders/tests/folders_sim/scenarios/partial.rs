@@ -177,3 +177,29 @@ fn why_follows_a_file_from_its_save_to_its_deletion() {
         assert_eq!(world.why(LAPTOP, "d"), Why::Withheld(Cause::ReceiveOnly));
     });
 }
+
+#[test]
+fn rules_follow_a_rename_across_a_restart_and_nothing_leaks_meanwhile() {
+    for (renamer, on_demand) in [(NAS, false), (NAS, true), (LAPTOP, true)] {
+        play(members(2), move |world| {
+            if on_demand {
+                world.keep_only("d");
+            }
+            world.exclude(LAPTOP, "d/private");
+            world.wait();
+            world.rename(renamer, "d", "z");
+            while world.all().any(|i| !world.files(i).contains_key("z/a")) {
+                world.run_for(SECOND / 10);
+            }
+            world.restart(LAPTOP);
+            if renamer == LAPTOP {
+                world.wait();
+            }
+            world.write(LAPTOP, "z/private/key");
+            world.write(NAS, "z/new");
+            world.wait();
+            assert!(world.files(LAPTOP).contains_key("z/new"), "{renamer} {on_demand}");
+            assert!(!world.files(NAS).contains_key("z/private/key"), "{renamer} {on_demand}");
+        });
+    }
+}
