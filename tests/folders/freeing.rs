@@ -31,6 +31,7 @@ fn a_freed_directory_stays_empty_across_a_restart_and_sends_what_is_put_there() 
     assert_refused(lap.try_folder(&["free", "notes/D"]), "there is d");
     lap.folder(&["include", "notes/2024/*"]);
     lap.folder(&["include", "notes/2024"]);
+    lap.folder(&["include", "notes/2*"]);
     sync(&[&nas, &lap]);
     assert_eq!((lap.files().len(), nas.read("2024/key")), (4, None));
 
@@ -74,6 +75,8 @@ fn files_in_a_path_that_was_excluded_to_free_it_are_only_here() {
     lap.until("they count", |status| status["safety"]["only_here"] == 5);
     lap.folder(&["exclude", "notes/2024"]);
     lap.until("they are private on purpose", |status| status["safety"]["only_here"] == 0);
+    lap.folder(&["free", "notes/*3"]);
+    assert_eq!(lap.status()["excluded"], json!(["2023", "2024"]));
     lap.folder(&["free", "notes/2023"]);
     lap.write("2023/b", "new");
     sync(&[&lap, &nas]);

@@ -78,6 +78,7 @@ fn why_gives_each_reason_and_the_debug_log_each_decision() {
     assert_why(&lap, "diary", "synced", "confirmed by nas");
     assert_why(&lap, "d/a.log", "ignored", "line 2 of d/.kithignore: *.log");
     assert_why(&lap, "d", "unreadable", "d/locked");
+    assert_refused(lap.try_folder(&["free", "notes/d"]), "1 file must stay");
     assert_why(&lap, "big", "on_demand", "folder include");
     assert_why(&nas, "big", "only_here", "not kept by lap");
     assert_why(&nas, "", "only_here", "because of big");

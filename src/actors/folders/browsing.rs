@@ -1,4 +1,5 @@
-//! Handles requests from the API that list, read, select and free files, and the disk's work for them.
+//! Handles requests from the API that list, read, select and free files, and the disk's work for
+//! them.
 
 use actix::{Context, Handler};
 use bytes::Bytes;

@@ -50,7 +50,8 @@ impl Flush {
             if row.safety.only_here > 0 {
                 let changes = quantity(row.safety.only_here, "change");
                 let paths = &row.safety.only_here_paths;
-                let named = first_few(&paths[..paths.len().min(ITEMS_NAMED)]);
+                let shown = paths.len().min(ITEMS_NAMED).min(row.safety.only_here as usize);
+                let named = first_few(&paths[..shown]);
                 Some(format!("{name}: no other device has confirmed {changes}, such as {named}"))
             } else {
                 let is_unread = row.scanned && row.unpublished.since_ms.is_some();

@@ -19,6 +19,7 @@ use crate::api::common::local_path::{absolute, portable};
 use crate::api::operation::operations;
 use crate::folders::browsing::listing::{ITEMS_MAX, ListQuery, Shape};
 use crate::folders::browsing::{Silence, Silent};
+use crate::folders::filter::{PathState, Selection};
 use crate::folders::index::FolderPath;
 use crate::store::paths;
 use crate::text::first_few;
@@ -29,6 +30,9 @@ use crate::wire::bounded::Text;
 pub(super) const PATHS_BODY_BYTES_MAX: usize = 4 << 20;
 /// Maximum number of pages that are listed for one folder in one request.
 const PAGES_MAX: usize = 8_192;
+
+const PATTERNS: &str = "a pattern covers only the files that exist now; one in .kithignore lasts, \
+                        and ignores its files on all devices";
 
 operations! {
     /// Finds the paths that typed ones mean, on any member
@@ -69,6 +73,12 @@ pub struct PathMatches {
     pub folder: Option<String>,
     /// The absolute paths that exist on any device, or have a rule here.
     pub matches: Vec<String>,
+    /// Those matches of a pattern that the rules keep here.
+    #[serde(default)]
+    pub kept: Vec<String>,
+    /// Those that are excluded or private.
+    #[serde(default)]
+    pub excluded: Vec<String>,
     /// Whether it was taken as a pattern.
     pub is_pattern: bool,
     /// What the user should know, such as a name in another letter case.
@@ -144,6 +154,7 @@ struct Tree {
     logged: Option<BTreeSet<String>>,
     directories: BTreeMap<String, Names>,
     pages: usize,
+    selection: Selection,
     silent: Silent,
     /// Why a directory could not be listed.
     errors: BTreeSet<String>,
@@ -230,6 +241,12 @@ impl Tree {
             matches.retain(|_, is_left_out| !*is_left_out);
         }
         result.matches = matches.keys().map(|path| outside(path)).collect();
+        [result.kept, result.excluded] = [PathState::Kept, PathState::Excluded].map(|state| {
+            let all = matches
+                .keys()
+                .filter(|path| result.is_pattern && self.selection.state(path) == state);
+            all.map(|path| outside(path)).collect()
+        });
         result.note = self.note(context, &found.path, &result, &similar);
         Ok(result)
     }
@@ -260,7 +277,7 @@ impl Tree {
             parts.push(format!("in another letter case, there is {}", first_few(similar)));
         }
         if !self.with_deleted && (result.is_pattern || is_missing && typed.contains(['?', '['])) {
-            parts.push("a pattern covers only the files that exist now; a pattern in .kithignore lasts, and ignores its files on all devices".into());
+            parts.push(PATTERNS.into());
         }
         (!parts.is_empty()).then(|| parts.join("; "))
     }
@@ -274,10 +291,8 @@ impl Tree {
         if !self.directories.contains_key(directory) {
             let mut names = Names::new();
             if self.with_deleted && self.logged.is_none() {
-                let message = FolderLogWanted {
-                    scope: LogScope::Folder(found.folder),
-                    limit: LOG_LIMIT_MAX as usize,
-                };
+                let message =
+                    FolderLogWanted { scope: LogScope::Folder(found.folder), limit: LOG_LIMIT_MAX };
                 let lines = ask("folders", &context.services.folder_log, message).await?;
                 let lines =
                     lines.map_err(|why| Failure::refused("cannot read the change log", why))?;
@@ -346,6 +361,7 @@ impl Tree {
                     },
                 );
             }
+            self.selection = filter.selection;
             query.after = listing.next;
             if query.after.is_none() {
                 break;

@@ -25,23 +25,42 @@ use crate::text::{first_few, quantity, size};
 /// Up to this many included paths are each listed, to tell their size.
 const SIZED_MAX: usize = 16;
 
-/// Acts on the paths of each folder together, also after a failure. If they must exist, a plain
-/// path without a match fails like a pattern.
+/// Acts on the paths of each folder together, also after a failure.
 fn for_each_folder(
     client: &Client,
-    (args, must_exist): (&SomePaths, bool),
-    mut act: impl FnMut(Vec<String>) -> Result<(), CliError>,
+    args: &SomePaths,
+    choose: fn(&PathMatches) -> Result<Vec<String>, CliError>,
+    act: impl FnMut(Vec<String>) -> Result<(), CliError>,
 ) -> Result<(), CliError> {
     let mut folders: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let mut results = Vec::new();
     for found in look_up(client, &args.paths, false)? {
-        let is_pattern = found.is_pattern || must_exist && found.folder.is_some();
-        results.push(targets(&PathMatches { is_pattern, ..found.clone() }).map(|paths| {
+        results.push(choose(&found).map(|paths| {
             folders.entry(found.folder.unwrap_or(found.path)).or_default().extend(paths)
         }));
     }
-    results.extend(folders.into_values().map(&mut act));
+    results.extend(folders.into_values().filter(|paths| !paths.is_empty()).map(act));
     CliError::gravest(results.into_iter())
+}
+
+/// Including a kept directory would only publish what is private in it.
+fn to_include(found: &PathMatches) -> Result<Vec<String>, CliError> {
+    Ok(without(targets(found)?, &found.kept, "kept already"))
+}
+
+/// A pattern ends no exclusion, and a plain path without a match fails as a pattern does.
+fn to_free(found: &PathMatches) -> Result<Vec<String>, CliError> {
+    let paths = targets(&PathMatches { is_pattern: found.folder.is_some(), ..found.clone() })?;
+    Ok(without(paths, &found.excluded, "left excluded"))
+}
+
+fn without(mut paths: Vec<String>, skipped: &[String], why: &str) -> Vec<String> {
+    if !skipped.is_empty() {
+        print_note(&format!("note: {why}: {}", first_few(skipped)));
+    }
+    let skipped = BTreeSet::from_iter(skipped);
+    paths.retain(|path| !skipped.contains(path));
+    paths
 }
 
 /// The result for each path. A single one takes the routes that older daemons have, too.
@@ -80,7 +99,7 @@ fn json(body: &impl serde::Serialize) -> String {
 }
 
 pub fn include(client: &Client, args: &SomePaths) -> Result<(), CliError> {
-    for_each_folder(client, (args, false), |paths| {
+    for_each_folder(client, args, to_include, |paths| {
         let sizes = Vec::from_iter(paths.iter().map(|path| {
             let request =
                 op::folder_listing().with("folder", path).with("to", path).with("limit", 1);
@@ -116,17 +135,24 @@ pub fn exclude(client: &Client, args: &SomePaths, free: bool) -> Result<(), CliE
         ));
         announce_freeing();
     }
+    let remedy = format!("to sync them, use {KITH} folder include PATH, and later folder free");
     let rule = if free { SelectRule::ExcludeAndFree } else { SelectRule::Exclude };
-    for_each_folder(client, (args, false), |paths| {
+    for_each_folder(client, args, targets, |paths| {
         let missing = Vec::from_iter(paths.iter().map(|path| is_missing(path.as_ref())));
         let results = select(client, rule, &paths)?;
-        CliError::gravest(paths.iter().zip(missing).zip(results).map(|((path, is_missing), done)| {
-let done = done?;
-let printed = print(&if args.json { json(&done) } else { excluded(&done, path, is_missing) });
-let what = format!("{path} is excluded, but not all of it is freed");
-let remedy = format!("if they should be synced, use {KITH} folder include PATH, and free them after {KITH} folder wait");
-done.freed.iter().try_for_each(|freed| verdict(freed, freed.kept_files, &what, &remedy)).and(printed)
-}))
+        CliError::gravest(paths.iter().zip(missing).zip(results).map(
+            |((path, is_missing), done)| {
+                let done = done?;
+                let printed =
+                    print(&if args.json { json(&done) } else { excluded(&done, path, is_missing) });
+                let what = format!("{path} is excluded, but not all of it is freed");
+
+                done.freed
+                    .iter()
+                    .try_for_each(|freed| verdict(freed, freed.kept_files, &what, &remedy))
+                    .and(printed)
+            },
+        ))
     })
 }
 
@@ -134,7 +160,7 @@ pub fn free(client: &Client, args: &SomePaths) -> Result<(), CliError> {
     if !args.json {
         announce_freeing();
     }
-    for_each_folder(client, (args, true), |paths| {
+    for_each_folder(client, args, to_free, |paths| {
         let named = first_few(&paths);
         let freed =
             call_and_print(client, &op::free_paths(&AskFree { paths }), args.json, table::freed)?;

@@ -49,7 +49,7 @@ pub(super) fn untag(root: &Root, paths: &[FolderPath], tag: Tag) -> io::Result<(
 }
 
 /// The name of a file during its last check.
-fn aside_name(path: &str) -> Vec<u8> {
+pub(super) fn aside_name(path: &str) -> Vec<u8> {
     format!("{TEMPORARY_PREFIX}freed-{:016x}", fnv1a(split(path).1.bytes())).into_bytes()
 }
 
@@ -284,7 +284,8 @@ pub(super) fn sweep(site: &Site, scope: &FreeScope) -> io::Result<Kept> {
         Ok(())
     };
     for top in scope.paths.iter() {
-        Walk::new(&root, usize::MAX).run(top, &mut visit)?;
+        // The scans report the unreadable paths that are synced.
+        Walk::new(&root, usize::MAX).passing_forbidden(scope.on_demand).run(top, &mut visit)?;
     }
     Ok(kept)
 }

@@ -4,6 +4,7 @@ mod applying;
 mod deltas;
 mod foreign;
 mod formats;
+mod freeing;
 mod history;
 mod privacy;
 mod renames;

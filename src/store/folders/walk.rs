@@ -14,17 +14,23 @@ pub(super) struct Walk<'a> {
     root: &'a Root<'a>,
     depth: usize,
     is_tolerant: bool,
+    passes_forbidden: bool,
 }
 
 impl<'a> Walk<'a> {
     /// A walk that goes this many levels down.
     pub fn new(root: &'a Root<'a>, depth: usize) -> Walk<'a> {
-        Walk { root, depth, is_tolerant: false }
+        Walk { root, depth, is_tolerant: false, passes_forbidden: false }
     }
 
     /// Passes over directories that cannot be read. Users exclude paths for that reason.
     pub fn tolerant(self) -> Walk<'a> {
         Walk { is_tolerant: true, ..self }
+    }
+
+    /// Sets whether it passes over those that this user may not read, such as `lost+found`.
+    pub fn passing_forbidden(self, passes_forbidden: bool) -> Walk<'a> {
+        Walk { passes_forbidden, ..self }
     }
 
     /// Visits each directory after what is in it.
@@ -42,7 +48,11 @@ impl<'a> Walk<'a> {
 
     fn tolerate(&self, path: &str, result: io::Result<()>) -> io::Result<()> {
         match result {
-            Err(error) if self.is_tolerant || is_barred(&error) => {
+            Err(error)
+                if self.is_tolerant
+                    || is_barred(&error)
+                    || self.passes_forbidden && error.kind() == io::ErrorKind::PermissionDenied =>
+            {
                 log::debug!("{path} is passed over: {error}");
                 Ok(())
             }

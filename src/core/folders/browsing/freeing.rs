@@ -191,10 +191,8 @@ enum Stage {
     /// The disk works on the task with this number.
     Disk(u64),
     Asking(Poll),
-
-    /// The task with this number removes them.
+    /// The task with this number removes files that were synced until now.
     Removing(u64),
-
     Ended,
 }
 
@@ -243,7 +241,7 @@ impl Freeing {
 
     /// Whether the disk is removing files that a scan may report.
     pub fn is_removing(&self) -> bool {
-        self.scope.on_demand && matches!(self.stage, Stage::Removing(_))
+        matches!(self.stage, Stage::Removing(_))
     }
 
     pub fn poll(&mut self) -> Option<&mut Poll> {
@@ -316,6 +314,14 @@ impl Freeing {
             Ok(DiskResult::Sweep(kept)) => {
                 self.report.kept.extend(kept);
                 self.is_swept = true;
+                let folder = around.folders.get(&self.folder).filter(|_| self.scope.on_demand);
+                let mut paths = self.scope.paths.iter();
+                if let Some((path, why)) =
+                    paths.find_map(|path| folder?.view().unreadable_within(path))
+                    && self.report.kept.files == self.report.kept.left_out
+                {
+                    self.report.kept.add(path, 0, WhyKept::Failed(why.to_owned()));
+                }
             }
             Ok(DiskResult::List(_) | DiskResult::Check(_) | DiskResult::Untag) => {
                 unreachable!("it awaits no such task")

@@ -154,7 +154,8 @@ impl Folder {
                 {
                     self.add_writer(peer, turn);
                 } else if self.rights.readers.remove(&peer) {
-                    // The writers may have named it already. They do so again when the indexes are compared.
+                    // The writers may have named it already. They do so again when the indexes are
+                    // compared.
                     self.recheck(turn);
                 }
             }
@@ -207,7 +208,8 @@ impl Folder {
             let frame = FolderFrame::Members { folder: self.id, members: List::first_of([member]) };
             turn.out.push(Effect::Send { peer: *peer, frame });
         }
-        // A writer finds the other writers itself, but it is not told of members that can only read.
+        // A writer finds the other writers itself, but it is not told of members that can only
+        // read.
         for (_, reader) in
             self.contacts.all.iter_mut().filter(|(id, _)| !self.rights.writers.contains(id))
         {

@@ -279,8 +279,9 @@ impl Contacts {
 
     /// Requests the permanent links.
     pub fn request_links(&mut self, folder: &FolderView, turn: &mut Turn) {
-        // Each member keeps its direct links to the members whose ids follow its own, and dials those that the mesh
-        // does not reach. If none of them answers, the members after them are tried.
+        // Each member keeps its direct links to the members whose ids follow its own, and dials
+        // those that the mesh does not reach. If none of them answers, the members after them are
+        // tried.
         let me = *turn.me;
         let after =
             folder.writers.range((Excluded(me), Unbounded)).chain(folder.writers.range(..me));

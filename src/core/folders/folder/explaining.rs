@@ -32,7 +32,8 @@ impl Status<'_> {
             obstacle.unwrap_or_else(|| (path, self.at_rest(path, state, disk, &row)));
         // If nobody has all of a directory, the file with the fewest copies speaks for it.
         if disk.is_directory
-            && matches!(&why, Why::Published(all) if all.confirmed.is_empty() && all.awaited.is_empty())
+            && let Why::Published(all) = &why
+            && all.declining.len() == row.members.len()
             && let Some(file) = self.least_copied(path, &row)
         {
             let why =
@@ -70,8 +71,7 @@ impl Status<'_> {
             return Some((&hold.path, Why::Withheld(Cause::Unmounted)));
         }
         let error = disk.error.as_ref().map(|(about, why)| (&**about, &**why));
-        if let Some((about, why)) = error.or_else(|| folder.schedule.setbacks.failure_within(path))
-        {
+        if let Some((about, why)) = error.or_else(|| folder.unreadable_within(path)) {
             return Some((about, Why::Unreadable(why.to_owned())));
         } else if disk.is_companion {
             return Some((path, Why::Companion));
@@ -95,7 +95,9 @@ impl Status<'_> {
         }
         let is_unscanned = disk.is_changed && folder.wants.get(path).is_none()
             || disk.is_directory && folder.schedule.is_behind_at(path);
-        if self.folder.limit_reached && (disk.is_directory || folder.index.get(path).is_none()) {
+        if self.folder.upkeep.limit_reached
+            && (disk.is_directory || folder.index.get(path).is_none())
+        {
             return Some((path, Why::Withheld(Cause::FullIndex)));
         }
         (is_unscanned || !folder.is_running()).then_some((path, Why::Unscanned))

@@ -220,7 +220,8 @@ impl Inclusions {
                 .map(|(old, state)| (format!("{to}{}", &old[one.from.len()..]), state));
             actions.rules.extend(BTreeSet::from_iter(below));
             actions.rules.push((one.from.clone(), PathState::OnDemand));
-            // The next check finds the old rule gone. Until then, a crash must not lose the new one.
+            // The next check finds the old rule gone. Until then, a crash must not lose the new
+            // one.
             now.since(one.since) < PUBLISHED_WITHIN
         });
         self.check_at = (!self.candidates.is_empty()).then(|| now + PAUSE / 4);

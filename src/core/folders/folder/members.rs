@@ -30,7 +30,8 @@ const EDIT_MAX: usize = 16;
 const JOIN_EVERY: Duration = Duration::from_secs(300);
 /// How soon that happens after the link to a member was lost.
 const REJOIN_AFTER: Duration = Duration::from_secs(10);
-/// If there are more wants than this, they are searched for a member at most once in [`SEARCH_EVERY`].
+/// If there are more wants than this, they are searched for a member at most once in
+/// [`SEARCH_EVERY`].
 const SEARCHED_AT_ONCE: usize = 256;
 const SEARCH_EVERY: Duration = Duration::from_millis(500);
 /// How old the saved time of the last contact with a connected member may be, milliseconds.

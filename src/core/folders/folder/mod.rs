@@ -193,8 +193,7 @@ pub(super) struct Folder {
     after_scan: Vec<AfterScan>,
     publisher: Publisher,
     pub puller: Puller,
-    /// Whether paths were left out because the index is full.
-    limit_reached: bool,
+
     pub members: BTreeMap<NodeId, Member>,
     contacts: Contacts,
     pub upkeep: Upkeep,
@@ -266,12 +265,10 @@ impl Folder {
             after_scan: Vec::new(),
             publisher: Publisher { confirm_deletes, ..Publisher::default() },
             puller: Puller::default(),
-            limit_reached: false,
             members: BTreeMap::new(),
 
             restores: Restores::default(),
             upkeep: Upkeep::new(now),
-
             replicas: Replicas::default(),
         };
         folder.removals.follow(&folder.rights, &folder.index, now);
@@ -297,7 +294,7 @@ impl Folder {
     }
 
     fn report_full_index(&mut self, turn: &mut Turn) {
-        if !std::mem::replace(&mut self.limit_reached, true) {
+        if !std::mem::replace(&mut self.upkeep.limit_reached, true) {
             self.view().warn(FolderProblem::LimitReached, turn);
         }
     }
@@ -516,7 +513,7 @@ impl Folder {
                 is_flushed && self.phase == Phase::Running,
                 turn,
             ),
-            is_unreadable: self.limit_reached || setbacks.leave_files_unread(),
+            is_unreadable: self.upkeep.limit_reached || setbacks.leave_files_unread(),
         };
         self.copies.set_unpublished(unpublished, &self.index);
 
@@ -564,10 +561,10 @@ impl Folder {
         if is_crowded && !self.removals.are_reported() && self.is_confirmed_by_all() {
             self.collect_tombstones(turn);
         }
-        if self.limit_reached
+        if self.upkeep.limit_reached
             && self.index.len() + self.puller.wants.len() < PATHS_MAX - PATHS_MAX / 64
         {
-            self.limit_reached = false;
+            self.upkeep.limit_reached = false;
             self.replicas.touch_all();
             self.schedule.rescan(turn.now);
             self.recheck(turn);

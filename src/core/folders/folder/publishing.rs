@@ -160,8 +160,9 @@ impl Folder {
         }
     }
 
-    /// Content has appeared at `to`. If a file with that content has just gone, it was moved, and that is evidence
-    /// enough. Its deletion is published with the new path, so that other members can rename it.
+    /// Content has appeared at `to`. If a file with that content has just gone, it was moved, and
+    /// that is evidence enough. Its deletion is published with the new path, so that other members
+    /// can rename it.
     fn publish_move(&mut self, fingerprint: u64, to: &FolderPath, turn: &mut Turn) {
         if !self.index.local_changes().contains(to)
             && let Some((from, row)) = self.publisher.take_departed(fingerprint, &view!(self))
@@ -178,8 +179,9 @@ impl Folder {
         }
     }
 
-    /// If a directory has taken the place of a file, the deletion of the file is published with the first path in the
-    /// directory. Otherwise, other members would move their copies aside as conflicts.
+    /// If a directory has taken the place of a file, the deletion of the file is published with the
+    /// first path in the directory. Otherwise, other members would move their copies aside as
+    /// conflicts.
     fn publish_displaced(&mut self, path: &str, turn: &mut Turn) {
         let is_published = |row: Row| row.local_change.is_none() && row.kind().is_live();
         let may_be_held = self.publisher.settling.is_mass() && self.publisher.confirm_deletes;
@@ -223,7 +225,8 @@ impl Folder {
             self.put(&path, row, turn);
             count += 1;
         }
-        // Unlike a revert, this also accepts unreadable files. Those that wait to be hashed stay suspect.
+        // Unlike a revert, this also accepts unreadable files. Those that wait to be hashed stay
+        // suspect.
         self.publisher.suspects.accept_unreadable();
         if others_are_held {
             self.dismiss_confirmed(turn);
@@ -233,8 +236,8 @@ impl Folder {
         count
     }
 
-    /// Fetches the members' state of every path with a held change. Returns their number. Changes that are only
-    /// settling stay, because the user has not been asked about them.
+    /// Fetches the members' state of every path with a held change. Returns their number. Changes
+    /// that are only settling stay, because the user has not been asked about them.
     pub(super) fn revert(&mut self, turn: &mut Turn) -> u64 {
         let local_changes = self.index.local_changes().iter();
         let held: Vec<FolderPath> =
@@ -254,7 +257,8 @@ impl Folder {
         held.len() as u64
     }
 
-    /// Handles a path that differs from its row, if it is or stays damaged. Returns whether it does.
+    /// Handles a path that differs from its row, if it is or stays damaged. Returns whether it
+    /// does.
     pub(super) fn holds_as_damaged(
         &mut self,
         path: &FolderPath,

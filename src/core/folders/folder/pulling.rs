@@ -25,7 +25,8 @@ const ATTEMPTS_MAX: u8 = 40;
 /// How many entries of a directory are sent to a member whose file it blocks. The member may ignore some.
 const OBSTACLES_TOLD: usize = 8;
 
-/// Maximum number of files that wait for busy peers. When it is reached, no parts of further files are requested.
+/// Maximum number of files that wait for busy peers. When it is reached, no parts of further files
+/// are requested.
 const BUSY_MAX: usize = 16;
 
 impl Folder {
@@ -734,8 +735,9 @@ impl Folder {
         }
     }
 
-    /// A member has no entry with the requested content any more, for example because it now ignores the path. It offers
-    /// the entry again if that changes. Older versions give the same answer for a file that is only being changed.
+    /// A member has no entry with the requested content any more, for example because it now
+    /// ignores the path. It offers the entry again if that changes. Older versions give the same
+    /// answer for a file that is only being changed.
     pub fn withdrawn(&mut self, request: &FilePart, peer: &NodeId, turn: &mut Turn) {
         let modern = self.members.get(peer).is_some_and(|member| member.modern);
         if modern && self.puller.fetching(&request.path, request.content).is_some() {

@@ -116,13 +116,12 @@ impl Folder {
         turn: &mut Turn,
     ) {
         let Some(begun) = self.schedule.begun(scan) else { return };
+        let is_new = |one: &Found| one.known.is_none() && one.now.is_some();
         // A file without a row may be freed by now. With a new row, it would count as deleted.
         if is_freeing || scan <= self.publisher.freed_during {
-            found
-                .extract_if(.., |one| one.known.is_none() && one.now.is_some())
-                .for_each(|one| self.look(&one.path, turn));
+            found.extract_if(.., |one| is_new(one)).for_each(|one| self.look(&one.path, turn));
         }
-        found.retain(|one| one.known.is_some() || !self.exclusions.may_exclude(&one.path));
+        found.retain(|one| !is_new(one) || !self.exclusions.may_exclude(&one.path));
         // A repository that is new to the index may explain the other findings.
         let signs = found.extract_if(.., |one| one.known.is_none() && shows_git(&one.path));
         for batch in [signs.collect(), found] {
@@ -400,10 +399,9 @@ impl Folder {
         match release {
             Release::Remove(number, files) => {
                 for path in files.iter().map(|file| &file.path) {
-                    self.index
-                        .get(path)
-                        .iter()
-                        .for_each(|row| self.puller.departed.forget(&row.entry));
+                    if let Some(row) = self.index.get(path) {
+                        self.puller.departed.forget(&row.entry);
+                    }
                     self.park(path, turn);
                     for member in self.members.values_mut() {
                         member.receipt.note(path, Some(Untaken::Unselected), &self.index);
@@ -426,9 +424,9 @@ impl Folder {
                         // Whatever is saved here later is a new file.
                         self.save(&path, RowUpdate::Remove, turn);
                         self.log(&path, Cause::Freed, turn);
-                        above(&path)
-                            .take(1)
-                            .for_each(|directory| self.upkeep.emptied(directory, turn.now));
+                        if let Some(directory) = above(&path).next() {
+                            self.upkeep.emptied(directory, turn.now);
+                        }
                     } else {
                         self.demand(&path, turn);
                         self.publisher.unfreed.insert(path);

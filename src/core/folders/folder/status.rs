@@ -109,7 +109,7 @@ impl Status<'_> {
             after_removal: self.view.removals.reports(),
             removed_replicas: self.folder.replicas.removed(&self.view),
             polling: self.view.schedule.polling,
-            limit_reached: self.folder.limit_reached,
+            limit_reached: self.folder.upkeep.limit_reached,
             history: self.folder.upkeep.usage,
             now_ms: unix_ms,
             ..FolderRow::unread(self.view.id, self.view.receive_only)
@@ -122,7 +122,7 @@ impl Status<'_> {
     /// Number of changes that this node knows of and has not finished.
     pub(super) fn wanted_here(&self) -> usize {
         self.view.wants.len().max(usize::from(
-            self.folder.limit_reached
+            self.folder.upkeep.limit_reached
                 || self.folder.upkeep.is_pruning()
                 || self.folder.exclusions.is_pending()
                 || self.folder.inclusions.next_wake().is_some(),
@@ -231,7 +231,7 @@ impl Status<'_> {
         {
             Coverage::Scanning
         } else if *self.view.phase != Phase::Running
-            || self.folder.limit_reached
+            || self.folder.upkeep.limit_reached
             || self.view.has_local_changes_within(path)
         {
             Coverage::Unpublished
@@ -253,7 +253,7 @@ impl Status<'_> {
     pub(super) fn has_noted_all(&self) -> bool {
         *self.view.phase == Phase::Running
             && !self.folder.puller.overrun
-            && !self.folder.limit_reached
+            && !self.folder.upkeep.limit_reached
             && !self.folder.exclusions.is_pending()
     }
 }

@@ -44,6 +44,8 @@ pub(in crate::folders) struct Upkeep {
     tidy_all_at: Time,
     tidying: bool,
     pub usage: HistoryUsage,
+    /// Whether paths were left out because the index is full.
+    pub limit_reached: bool,
 }
 
 impl Upkeep {
@@ -62,6 +64,7 @@ impl Upkeep {
             tidy_wait: TIDY_AFTER,
             tidy_all_at: now,
             tidying: false,
+            limit_reached: false,
             usage: HistoryUsage::default(),
         }
     }

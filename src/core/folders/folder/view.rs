@@ -83,6 +83,11 @@ impl<'a> FolderView<'a> {
         turn.out.push(Effect::Warn { folder: self.id, problem });
     }
 
+    /// The first synced path around a directory that the last scan could not read, and why.
+    pub fn unreadable_within(&self, directory: &str) -> Option<(&'a str, &'a str)> {
+        self.schedule.setbacks.failure_within(directory)
+    }
+
     pub fn is_running(&self) -> bool {
         *self.phase == Phase::Running
     }
@@ -254,7 +259,8 @@ impl<'a> FolderView<'a> {
         self.writers.iter().copied().filter(move |id| self.may_write(id))
     }
 
-    /// Whether entries are exchanged. A new folder sends its files while they are being read, which may take hours.
+    /// Whether entries are exchanged. A new folder sends its files while they are being read, which
+    /// may take hours.
     pub fn is_talking(&self) -> bool {
         let is_read = *self.phase == Phase::Starting && self.state.adopting;
         *self.phase == Phase::Running || is_read && self.conditions.is_some()

@@ -1,8 +1,9 @@
 //! Decides which local changes are published, and when.
 //!
-//! A change that is not published yet is the [`Row::local_change`] of its row. Every deletion, older version, and rewrite in a
-//! mass change or checkout first settles there for a moment, and is published only if a second scan still finds it. A change
-//! stays held there while its directory is unverified, or while a mass change waits for confirmation.
+//! A change that is not published yet is the [`Row::local_change`] of its row. Every deletion,
+//! older version, and rewrite in a mass change or checkout first settles there for a moment, and is
+//! published only if a second scan still finds it. A change stays held there while its directory is
+//! unverified, or while a mass change waits for confirmation.
 
 mod holds;
 mod rules;
@@ -60,8 +61,9 @@ impl Settling {
         }
     }
 
-    /// Waits for further changes after one from `old` to `new`. Removing or overwriting a folder takes long because of the
-    /// files that it had before. So each of them counts once, and those that a busy program has written since do not.
+    /// Waits for further changes after one from `old` to `new`. Removing or overwriting a folder
+    /// takes long because of the files that it had before. So each of them counts once, and those
+    /// that a busy program has written since do not.
     fn extend(&mut self, path: &str, (old, new): (&Entry, &Kind), turn: &Turn) {
         let is_first = self.awaited.insert(fnv1a(path.bytes()) ^ u64::from(new.is_live()));
         let is_young = (self.begun_ms..=turn.unix_ms).contains(&old.version.latest());
@@ -112,8 +114,8 @@ pub(super) struct Publisher {
 }
 
 impl Publisher {
-    /// Counts the deletions and rewrites in a batch before any of them is decided, so that none of a mass change is
-    /// published early.
+    /// Counts the deletions and rewrites in a batch before any of them is decided, so that none of
+    /// a mass change is published early.
     pub fn count_local_changes(
         &mut self,
         found: &[Found],
@@ -167,7 +169,8 @@ impl Publisher {
             self.note_local_change(&path, (&row.entry, &row.seen()), alerts, folder, turn);
             self.settling.extend(&path, (&row.entry, row.kind()), turn);
         }
-        // The files that took the place of these were not counted. A recorder would seem to delete more than it adds.
+        // The files that took the place of these were not counted. A recorder would seem to delete
+        // more than it adds.
         alerts.local.iter_mut().for_each(Burst::forget_series);
     }
 
@@ -312,8 +315,8 @@ fn is_mass_rewrite(alerts: &Alerts) -> bool {
     alerts.local.as_ref().is_some_and(Burst::is_mass_rewrite)
 }
 
-/// Whether a file looks like an earlier version. A backup may be on its way into the folder, which shows only when its
-/// `.kith` arrives, so such a change settles like a deletion.
+/// Whether a file looks like an earlier version. A backup may be on its way into the folder, which
+/// shows only when its `.kith` arrives, so such a change settles like a deletion.
 fn is_step_back(old: &Entry, seen: &Seen) -> bool {
     let other_content = seen.kind.has_content() && !old.kind.is_like(&seen.kind);
     let older = seen.modified_ns < old.modified_ns;

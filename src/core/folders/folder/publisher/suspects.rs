@@ -1,4 +1,5 @@
-//! Paths that a scan could not read while their directory was newly unverified. They stay suspect until they are read.
+//! Paths that a scan could not read while their directory was newly unverified. They stay suspect
+//! until they are read.
 
 use std::collections::BTreeSet;
 

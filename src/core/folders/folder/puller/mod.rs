@@ -19,7 +19,8 @@ use crate::folders::requests::Manner;
 pub(in crate::folders) enum Miss {
     /// The peer is busy. It is asked again.
     Busy,
-    /// The peer has refused a bundle. The cause may be another file, so it is asked again for this one alone.
+    /// The peer has refused a bundle. The cause may be another file, so it is asked again for this
+    /// one alone.
     Bundle,
     /// The peer does not have the part, sent a wrong one, or did not answer in time.
     Lacks,
@@ -38,7 +39,8 @@ pub(in crate::folders) struct Puller {
 }
 
 impl Puller {
-    /// Lets the want of an entry that came almost alone go ahead of a large transfer. New large files do not.
+    /// Lets the want of an entry that came almost alone go ahead of a large transfer. New large
+    /// files do not.
     pub(super) fn expedite(&mut self, path: &str, index: &Index) {
         let is_small = self.wants.get(path).is_some_and(|w| w.entry.kind.bytes() <= SMALL_BYTES);
         if is_small || index.get(path).is_some_and(|row| row.kind().has_content()) {
@@ -53,7 +55,8 @@ impl Puller {
         matches!(want.stage, Stage::Preparing | Stage::Fetching { .. }).then_some(want)
     }
 
-    /// Whether a want only queues behind requests that time out. It must then leave its place to other files.
+    /// Whether a want only queues behind requests that time out. It must then leave its place to
+    /// other files.
     pub(super) fn is_starved(&self, folder: FolderId, path: &str, turn: &Turn) -> bool {
         self.wants.get(path).is_some_and(|want| {
             matches!(want.stage, Stage::Fetching { open: 0, .. })

@@ -189,8 +189,8 @@ fn would_be_emptied(folder: &FolderView, row: &Row, want: &Want) -> bool {
         && want.entry.yields_to(&row.entry)
 }
 
-/// Whether a file came back after this node had deleted it. The node has lost its index since, but its directory was
-/// synced until after the deletion, so the file is no leftover.
+/// Whether a file came back after this node had deleted it. The node has lost its index since, but
+/// its directory was synced until after the deletion, so the file is no leftover.
 fn has_come_back(
     folder: &FolderView,
     row: &Row,
@@ -207,7 +207,8 @@ fn has_come_back(
         && row.entry.version == Version::of_unknown_origin(&row.entry.kind)
 }
 
-/// Whether an entry is a joining member's old copy of a file whose deletion is about to be published.
+/// Whether an entry is a joining member's old copy of a file whose deletion is about to be
+/// published.
 fn is_being_superseded(folder: &FolderView, path: &str, entry: &Entry) -> bool {
     let is_deleted = |row: Row| !row.kind().is_live() && row.entry.kind.is_like(&entry.kind);
     entry.kind.has_content()

@@ -1,7 +1,9 @@
 //! Tables of what becomes of a scan's findings.
 
 use super::*;
+use crate::folders::explanation::{OnDisk, Why};
 use crate::folders::folder::publisher::{Action, Scanned, Triage};
+use crate::folders::scan::{ScanReport, Scope, Target};
 
 fn settle_deletion(bench: &mut Bench) {
     let local_change = Some(Box::new(Seen::deleted(0)));
@@ -87,4 +89,19 @@ fn a_change_is_published_unless_a_rule_says_why_not() {
         };
         assert_eq!((&decided, &why), (action, cause), "{path}");
     }
+}
+
+#[test]
+fn a_file_that_a_program_is_writing_is_explained_before_its_older_hold() {
+    let mut bench = Bench::new(2);
+    settle_deletion(&mut bench);
+    bench.distrust(HoldReason::Replaced);
+    let why = |bench: &Bench| {
+        bench.folder.status().explain("1", &OnDisk::default(), Time(0), START_MS).why
+    };
+    assert_eq!(why(&bench), Why::Withheld(Cause::Unverified));
+    let moving = vec![Target { path: "1".into(), notice: Default::default(), force: false }];
+    bench.folder.schedule.add(1, Scope::Paths(moving.clone()), Time(0));
+    bench.folder.schedule.end(1, ScanReport { moving, ..ScanReport::default() }, Time(0));
+    assert_eq!(why(&bench), Why::Open);
 }
