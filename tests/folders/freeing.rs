@@ -125,3 +125,14 @@ fn a_restore_that_leaves_out_files_fails_and_names_the_device_that_has_them() {
         assert_refused(lap.try_folder(&command), "run this on nas");
     }
 }
+
+#[test]
+#[ignore = "full: slow"]
+fn a_copy_of_an_earlier_state_succeeds_without_unchanged_excluded_files_and_names_them() {
+    let [nas, lap] = sharing(["nas", "lap"]);
+    lap.folder(&["exclude", "notes/raw"]);
+    ["raw/a", "b"].into_iter().for_each(|path| nas.write(path, path));
+    sync(&[&nas, &lap]);
+    let done = lap.try_folder(&["restore", "notes", "--at", "0s ago", "--to", "out"]);
+    assert!(done.code == Some(0) && done.stderr.contains("notes/raw"), "{done:?}");
+}

@@ -17,7 +17,7 @@ use crate::cli::letters::print_note;
 use crate::cli::table;
 use crate::cli::terminal_style::TerminalStyle;
 use crate::cli::time_zone::local_zone;
-use crate::text::escape;
+use crate::text::{escape, first_few};
 
 pub fn versions(
     client: &Client,
@@ -125,6 +125,15 @@ fn restore_path(
         let tense = if args.dry_run { "cannot" } else { "could not" };
         let what = format!("{} {tense} be restored", quantity(report.failed, "path"));
         return Err(CliError::new(Exit::Failed, what, String::new(), "").in_json(args.json));
+    }
+    if ask.to.is_some() {
+        let left_out = Vec::from_iter(super::selection::private_below(client, &[ask.path])?);
+        if !left_out.is_empty() {
+            let names = first_few(&left_out);
+            print_note(&format!(
+                "warning: the copy lacks what is excluded on this device: {names}"
+            ));
+        }
     }
     if report.restored > 0 && !args.dry_run && args.to.as_deref().is_some_and(is_missing) {
         let what = "the restored files are not visible";

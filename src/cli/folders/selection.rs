@@ -200,7 +200,7 @@ fn verdict(freed: &Freed, kept: u64, what: &str, remedy: &str) -> Result<(), Cli
 }
 
 /// The excluded and private paths below some others.
-fn private_below(client: &Client, paths: &[String]) -> Result<BTreeSet<String>, CliError> {
+pub fn private_below(client: &Client, paths: &[String]) -> Result<BTreeSet<String>, CliError> {
     let paths = BTreeSet::from_iter(paths.iter().map(Path::new));
     let folders = super::naming::list(client)?;
     let all = folders.iter().flat_map(|one| {

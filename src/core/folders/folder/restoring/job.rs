@@ -194,7 +194,7 @@ impl Job {
                 }
                 (PathState::Excluded | PathState::OnDemand, Some(options)) => {
                     if is_within(path, &self.path)
-                        && may_concern(options, record, ahead_ms, folder)
+                        && may_concern(options, listed, ahead_ms, folder)
                         && let Some(selection) = folder.selection()
                         && self.unkept.len() < PATHS_SHOWN
                     {

@@ -2,7 +2,7 @@
 
 use crate::folders::filter::Selection;
 use crate::folders::folder::{FolderView, Turn};
-use crate::folders::history::{Fate, Record};
+use crate::folders::history::{Fate, Listed};
 use crate::folders::index::above;
 use crate::folders::restore::{Refusal, RestoreOptions, Select};
 use crate::text::first_few;
@@ -16,12 +16,15 @@ pub(super) fn keeps_whole(folder: &FolderView, path: &str) -> bool {
 /// Whether a restore may need a version. `ahead_ms`: how far the clock of its history is ahead.
 pub(super) fn may_concern(
     options: &RestoreOptions,
-    record: &Record,
+    Listed { path, record, .. }: &Listed,
     ahead_ms: i64,
     folder: &FolderView,
 ) -> bool {
     match options.select {
-        Select::At(_) if record.fate == Fate::Current => options.to.is_some(),
+        // A copy has always left out the excluded files that are unchanged.
+        Select::At(_) if record.fate == Fate::Current => {
+            options.to.is_some() && folder.selection().is_some_and(|all| all.defers(path))
+        }
         Select::At(at_ms) => record.until_ms > at_ms.saturating_add_signed(ahead_ms),
         Select::Previous | Select::Number(_) => record.fate == Fate::Deleted,
         // A record does not say who has deleted the file.
