@@ -128,9 +128,8 @@ fn names(ids: &[NodeId], view: &View) -> String {
 
 fn words(why: &Why, about: &str, found: &FoundPath, view: &View) -> Words {
     let folder = in_shell(found.root.display());
-    let run = |verb: &str, effect: &str| Some(format!("{KITH} folder {verb} {folder} {effect}"));
     let path = in_shell(paths::below(&found.root, about).display());
-    let include = |effect: &str| Some(format!("{KITH} folder include {path} {effect}"));
+    let include = |effect: &str| Some(format!("{KITH} folder include {path} ({effect})"));
     match why {
         Why::Ignored(by) => (
             "ignored",
@@ -143,7 +142,7 @@ fn words(why: &Why, about: &str, found: &FoundPath, view: &View) -> Words {
                     Some("to sync it, remove that line, or add its name after a ! below it".into())
                 }
                 Ignorer::Litter => Some("to sync it, add its name after a ! to .kithignore".into()),
-                Ignorer::Earlier(_) => run("rescan", "scans now"),
+                Ignorer::Earlier(_) => Some(format!("{KITH} folder rescan {folder} (scans now)")),
                 Ignorer::GitLock | Ignorer::Own => None,
             },
         ),
@@ -167,10 +166,16 @@ fn words(why: &Why, about: &str, found: &FoundPath, view: &View) -> Words {
             "it is on demand: only what is saved here, or is here already, is synced".into(),
             include("syncs all that is there"),
         ),
-        Why::Paused => ("paused", "the folder is paused".into(), run("resume", "ends the pause")),
-        Why::Stopped(why) => {
-            ("stopped", format!("the folder has stopped: {why}"), run("list", "says what helps"))
-        }
+        Why::Paused => (
+            "paused",
+            "the folder is paused".into(),
+            Some(format!("{KITH} folder resume {folder} (ends the pause)")),
+        ),
+        Why::Stopped(why) => (
+            "stopped",
+            format!("the folder has stopped: {why}"),
+            Some(format!("{KITH} folder list {folder} (says what helps)")),
+        ),
         Why::Unreadable(why) => (
             "unreadable",
             format!("it cannot be read or sent: {why}"),
@@ -182,7 +187,7 @@ fn words(why: &Why, about: &str, found: &FoundPath, view: &View) -> Words {
                 "it changes often, so its next version is paced until {} at the latest",
                 clock(*until_ms)
             ),
-            run("wait", "sends it now"),
+            Some(format!("{KITH} folder wait {folder} (sends it now)")),
         ),
         Why::Open => (
             "open",
@@ -192,22 +197,24 @@ fn words(why: &Why, about: &str, found: &FoundPath, view: &View) -> Words {
         Why::Unscanned => (
             "scanning",
             "its latest state has not been scanned yet".into(),
-            run("wait", "waits for that"),
+            Some(format!("{KITH} folder wait {folder} (waits for that)")),
         ),
-        Why::Withheld(Cause::Settling) => {
-            ("scanning", Cause::Settling.to_string(), run("wait", "waits for that"))
-        }
+        Why::Withheld(Cause::Settling) => (
+            "scanning",
+            Cause::Settling.to_string(),
+            Some(format!("{KITH} folder wait {folder} (waits for that)")),
+        ),
         Why::Withheld(cause) => (
             "held",
             cause.to_string(),
             match cause {
                 Cause::ReceiveOnly => {
-                    run("revert", "discards all local changes, so copy the file elsewhere first")
+                    Some(format!("{KITH} folder revert {folder} (discards all local changes)"))
                 }
-                Cause::Unverified | Cause::MassChange => {
-                    run("confirm", "sends all held changes, and revert discards them")
-                }
-                _ => run("list", "says what helps"),
+                Cause::Unverified | Cause::MassChange => Some(format!(
+                    "{KITH} folder confirm {folder} (sends all held changes, revert discards them)"
+                )),
+                _ => Some(format!("{KITH} folder list {folder} (says what helps)")),
             },
         ),
         Why::Receiving(from, obstacle) => {
@@ -217,7 +224,7 @@ fn words(why: &Why, about: &str, found: &FoundPath, view: &View) -> Words {
             (
                 "receiving",
                 format!("a change from {from} {state}"),
-                run("wait", "waits until it is here"),
+                Some(format!("{KITH} folder wait {folder} (waits until it is here)")),
             )
         }
         Why::Unknown(reason) => (
@@ -226,17 +233,17 @@ fn words(why: &Why, about: &str, found: &FoundPath, view: &View) -> Words {
                 "files may be missing there: {}",
                 reason.describe(&|id| labelled(id, view).label)
             ),
-            run("list", "says what helps"),
+            Some(format!("{KITH} folder list {folder} (says what helps)")),
         ),
         Why::Absent(Some(by)) => (
             "deleted",
             format!("it was deleted or moved by {by}"),
-            Some(format!("{KITH} folder restore {path} brings it back")),
+            Some(format!("{KITH} folder restore {path} (brings it back)")),
         ),
         Why::Absent(None) => (
             "absent",
             "it is not here, and no member has offered it".into(),
-            Some(format!("run {KITH} folder why on the device that has it")),
+            Some(format!("run {KITH} folder why PATH on the device that has it")),
         ),
         Why::Published(spread) => published(spread, view),
     }
@@ -250,7 +257,7 @@ fn published(
         (
             "waiting",
             format!("it is waiting for {}", names(awaited, view)),
-            Some(format!("if {} is on, run {KITH} folder why there", names(awaited, view))),
+            Some(format!("if {} is on, run {KITH} folder why PATH there", names(awaited, view))),
         )
     } else if confirmed.is_empty() {
         (

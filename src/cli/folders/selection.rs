@@ -131,7 +131,7 @@ pub fn include(client: &Client, args: &SomePaths) -> Result<(), CliError> {
 pub fn exclude(client: &Client, args: &SomePaths, free: bool) -> Result<(), CliError> {
     if free && !args.json {
         print_note(&format!(
-            "files that you save in an excluded path are not synced; to only free space, use {KITH} folder free"
+            "files that you save in an excluded path are not synced; to only free space, use {KITH} folder free PATH"
         ));
         announce_freeing();
     }

@@ -50,7 +50,7 @@ pub(super) fn not_kept(folder: &FolderView, turn: &Turn) -> Refusal {
             .iter()
             .map(|id| folder.access.name(id).map_or_else(|| turn.graph.name(id), str::to_owned)),
     );
-    let include = format!("use {KITH} folder include first");
+    let include = format!("use {KITH} folder include PATH first");
     Refusal::NotKept(if names.is_empty() {
         include
     } else {

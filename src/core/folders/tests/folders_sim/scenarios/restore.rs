@@ -144,7 +144,7 @@ fn an_impossible_restore_is_refused_and_changes_nothing() {
         let files = world.files(0);
         world.exclude(0, "e");
         let advice = format!(
-            "run this on {}, or use kith folder include first",
+            "run this on {}, or use kith folder include PATH first",
             crate::world::id_of(1).short()
         );
         for (path, select, refusal) in [
