@@ -11,6 +11,10 @@ use crate::mesh::NodeId;
 /// A link that ends this long after its last frame may have been dead during a sleep.
 const LINK_QUIET_MAX_MS: u64 = 10 * 60_000;
 
+/// A record is dated when it arrives, so it may be this much older than its date. Within that
+/// time, it does not show that changes which are known to be missing are on the replica.
+const APPEND_TAKES_MS: u64 = 60_000;
+
 impl Copies {
     /// A member has sent the digest of its index.
     pub fn compared(&mut self, id: NodeId, digest: u64, member: &Member, unix_ms: u64) {
@@ -217,9 +221,11 @@ impl Copies {
         let follows_record = one.record.is_some_and(|(on, number, digest)| {
             on == replica && number < record.number && Some(digest) == known.digest
         });
+        let slack_ms =
+            if matches!(one.intake, Intake::Lacks(_)) { APPEND_TAKES_MS } else { SLACK_MS };
         if logged.is_like(&known) {
             one.summary.heard_ms = known.heard_ms.max(record.at_ms);
-        } else if follows_record || record.at_ms > known.heard_ms.saturating_add(SLACK_MS) {
+        } else if follows_record || record.at_ms > known.heard_ms.saturating_add(slack_ms) {
             one.update(logged);
         } else {
             return;
