@@ -70,6 +70,13 @@ fi
 
 alive() { [[ -n ${1:-} ]] && kill -0 "$1" 2>/dev/null; }
 
+# Waits briefly for a key, and sets `key` to it or to nothing. Fails if the terminal is gone.
+read_key() {
+    key=''
+    # A key that comes at the last moment is reported as a timeout, although it was read.
+    read -rsn1 -t 0.3 key || (($? > 128))
+}
+
 # Stops the processes: sends TERM, waits for up to 5 s and a little for each, then kills them.
 stop_pids() {
     local pid deadline=$((SECONDS + 5 + $# / 10))

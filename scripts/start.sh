@@ -307,16 +307,13 @@ wait_for_graph() {
 }
 
 key_loop() {
-    local key name code
+    local key name
     [[ -n $many ]] || { wait_for_graph; say ''; graph; }
     pages
     say 'a b c d e stop or start that node · g graph · t table · o web UIs · l logs · q quit'
     while :; do
         for name in "${!pid[@]}"; do alive "${pid[$name]}" || show_death "$name"; done
-        code=0
-        read -rsn1 -t 0.3 key || code=$?
-        ((code > 128)) && continue # no key in that time
-        ((code == 0)) || return 0  # the terminal is gone
+        read_key || return 0
         case $key in
         [abcde]) for name in "${names[@]}"; do [[ $name == "$key"* ]] && toggle "$name"; done ;;
         g) graph ;;

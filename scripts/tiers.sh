@@ -108,13 +108,23 @@ note_other_tiers() {
     is_selected macOS || left_out+=('macOS and Windows: scripts/test.sh --platforms')
 }
 
+# Unlike a pipe to tee, this does not wait for processes that a failed test has left behind.
+with_output_in() { # FILE PROGRAM ARGUMENT...
+    : >"$1"
+    (
+        program=$BASHPID
+        tail --follow --lines +1 --sleep-interval 0.1 --pid "$program" "$1" &
+        exec "${@:2}" &>>"$1"
+    ) | cat
+}
+
 quick_tests() {
     local code=0
     build_programs test || return
     # The predecessors' tests use these two programs.
     if all_can_be_tested && has ip && has openssl; then local -x KITH_TESTS_COMPLETE=1; fi
-    cargo test --locked --no-fail-fast --config "target.$HOST.runner='${TIME_LIMIT[*]}'" -- --quiet 2>&1 |
-        tee "$step_files/output" || code=$?
+    with_output_in "$step_files/output" \
+        cargo test --locked --no-fail-fast --config "target.$HOST.runner='${TIME_LIMIT[*]}'" -- --quiet || code=$?
     mapfile -t -O "${#left_out[@]}" left_out < <(sed -n 's/.*SKIPPED //p' "$step_files/output")
     return "$code"
 }

@@ -117,3 +117,13 @@ fn a_test_that_is_not_compiled_or_has_no_known_tier_is_found() {
         assert!(done.code == Some(1) && done.stderr.contains("in no tier: long"), "{done:?}");
     }
 }
+
+#[test]
+fn a_process_that_a_failed_test_leaves_behind_does_not_hold_up_the_run() {
+    let done = with_marks(
+        MARKS,
+        r#"with_output_in out sh -c 'sleep 40 & echo $! >left; echo failed >&2; exit 3' || say $?
+        cat out; ((SECONDS < 40)) && kill "$(<left)""#,
+    );
+    assert_eq!((done.code, &*done.stdout), (Some(0), "failed\n3\nfailed\n"), "{done:?}");
+}

@@ -35,7 +35,9 @@ pub const LONG: Duration = Duration::from_secs(40);
 
 /// A command that runs a shell line on its own terminal, with the directory and variables of `like`.
 pub fn terminal(line: &str, like: &Command) -> Command {
-    let mut script = Command::new("script");
+    // It must not outlive a failed test.
+    let mut script = Command::new("setpriv");
+    script.args(["--pdeathsig", "KILL", "script"]);
     script.args(["--quiet", "--return", "--command", line, "/dev/null"]);
     script.env_clear().envs(like.get_envs().filter_map(|(name, value)| Some((name, value?))));
     script.env("PATH", std::env::var_os("PATH").unwrap()).env("SHELL", "/bin/bash");

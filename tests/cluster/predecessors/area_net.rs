@@ -147,6 +147,17 @@ fn the_start_script_stops_a_node_by_its_key_and_all_by_q() {
     assert!(![8095, 8085, 8100, 8105].into_iter().any(listens));
 }
 
+#[test]
+fn the_start_script_takes_a_key_that_comes_together_with_the_timeout() {
+    for (read, expected) in [("key=a; return 142", "[a]"), ("return 142", "[]"), ("return 1", "")] {
+        let line =
+            format!("source \"$0\"; read() {{ {read}; }}; key=b; read_key && echo \"[$key]\"");
+        let mut bash = std::process::Command::new("bash");
+        let output = bash.args(["-c", &line]).arg(repository().join("scripts/lib.sh")).output();
+        assert_eq!(String::from_utf8_lossy(&output.unwrap().stdout).trim(), expected);
+    }
+}
+
 /// A proxy for `target` that splits what it forwards, and delays it in each direction.
 fn slow_line(target: SocketAddr, delay_ms: &'static AtomicU64) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
