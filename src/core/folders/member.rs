@@ -1,5 +1,6 @@
 //! The conversation with one connected member: digests, entries a few messages at a time, and progress reports.
 
+mod clock;
 mod receipt;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -7,6 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use self::clock::ClockOffset;
 pub(super) use self::receipt::{Receipt, Untaken};
 use super::copies::Statement;
 use super::entry::{Entry, Kind};
@@ -125,6 +127,7 @@ pub(super) struct Member {
     /// Whether it sends and understands [`FolderFrame::Report`].
     pub makes_statements: bool,
     pub receipt: Receipt,
+    pub clock: ClockOffset,
     pub flushes: Flushes,
     /// Whether the member says that it may change the folder, and nobody has vouched for it yet. Its entries are
     /// ignored meanwhile.
@@ -189,6 +192,7 @@ impl Member {
     pub fn new(modern: bool, joining: bool, now: Time) -> Member {
         Member {
             modern,
+            clock: ClockOffset::default(),
             unverified: false,
             is_midway: false,
             announced: None,

@@ -64,6 +64,7 @@ pub(super) struct Schedule {
     paths_read_at: Time,
     /// The same for full scans.
     all_read_at: Time,
+    has_read_all: bool,
     moving: BTreeMap<FolderPath, Moving>,
     moving_at: Option<Time>,
     large: BTreeMap<FolderPath, Target>,
@@ -79,7 +80,7 @@ pub(super) struct Schedule {
     pub polling: Option<Polling>,
     pub setbacks: Setbacks,
     pub pacing: Pacing,
-    /// The files whose wait is over, until they have been read.
+    /// The files with a save that has waited, until they have been read.
     resumed: BTreeSet<FolderPath>,
     /// When a file last ended its wait.
     resumed_at: Time,
@@ -96,6 +97,7 @@ impl Schedule {
             paths_at: None,
             paths_read_at: Time(0),
             all_read_at: Time(0),
+            has_read_all: false,
             moving: BTreeMap::new(),
             moving_at: None,
             large: BTreeMap::new(),
@@ -307,6 +309,8 @@ impl Schedule {
     pub fn end(&mut self, number: u64, report: ScanReport, now: Time) -> Option<Scope> {
         let Running { scope, begun } = self.running.remove(&number)?;
         let took = now.since(begun);
+        // These scans look for saves that may be much older than the write which disturbs them.
+        let is_late = matches!(scope, Scope::Large(_)) || !self.has_read_all;
         self.setbacks.scanned(&scope, &report, now);
         let targets = match &scope {
             Scope::Paths(targets) => {
@@ -320,6 +324,7 @@ impl Schedule {
             }
             Scope::Full { .. } => {
                 (self.all_read_at, self.full_took) = (begun, took);
+                self.has_read_all = true;
                 self.polling = None;
                 &[]
             }
@@ -330,6 +335,7 @@ impl Schedule {
         for Target { path, notice, .. } in report.moving {
             let new = Moving { notice, since: now, force_at: now + FORCE_EVERY };
             let known = before.get(&path).copied().unwrap_or(new);
+            self.resumed.extend(is_late.then(|| path.clone()));
             self.moving.entry(path).or_insert(known).notice = notice;
             self.moving_at.get_or_insert(now + MOVING_AFTER);
         }
@@ -459,6 +465,11 @@ impl Schedule {
             && !may_rest
     }
 
+    /// Whether a save that has waited is still unread.
+    pub fn has_overdue(&self) -> bool {
+        !self.resumed.is_empty()
+    }
+
     /// Whether a file is being written.
     pub fn is_moving(&self) -> bool {
         !self.moving.is_empty()
@@ -472,11 +483,13 @@ impl Schedule {
     pub fn unread_since(&mut self, now: Time) -> Option<Time> {
         let moving = self.moving.values().map(|moving| moving.since);
         let busy = moving.filter(|since| now.since(*since) >= BUSY_AFTER || self.awaits_rest(now));
-        let large = (!self.large.is_empty() || self.is_reading_large()).then_some(now);
-        let earlier =
-            self.unread_since.filter(|_| !self.resumed.is_empty() || !self.has_caught_up(now));
-        self.unread_since =
-            busy.chain(self.pacing.waiting_since()).chain(large).chain(earlier).min();
+        let is_reading = !self.large.is_empty() || self.is_reading_large() || self.has_overdue();
+        let earlier = self.unread_since.filter(|_| self.has_overdue() || !self.has_caught_up(now));
+        self.unread_since = busy
+            .chain(self.pacing.waiting_since())
+            .chain(is_reading.then_some(now))
+            .chain(earlier)
+            .min();
         self.unread_since
     }
 

@@ -54,7 +54,7 @@ pub struct Note {
 }
 
 impl Statement {
-    /// Converts all times to the receiver's clock. None is in the future afterwards.
+    /// Converts all times to the receiver's clock, by which it was sent at `unix_ms`.
     pub(in crate::folders) fn convert_times(&mut self, unix_ms: u64) {
         let sent_ms = self.summary.heard_ms;
         let convert = |ms: &mut u64| *ms = unix_ms.saturating_sub(sent_ms.saturating_sub(*ms));

@@ -246,7 +246,9 @@ impl Folder {
     }
 
     fn stated(&mut self, peer: &NodeId, mut statement: Statement, turn: &Turn) {
-        statement.convert_times(turn.unix_ms);
+        let Some(member) = self.members.get_mut(peer) else { return };
+        let sent_ms = member.clock.convert(statement.summary.heard_ms, turn.unix_ms, turn.now);
+        statement.convert_times(sent_ms);
         let has_dropped = self.copies.stated(*peer, &statement, &view!(self), &mut self.replicas);
         let Some(member) = self.members.get_mut(peer) else { return };
         member.announced = Some(statement.last_entries);

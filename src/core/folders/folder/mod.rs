@@ -510,7 +510,7 @@ impl Folder {
         let unpublished = Unpublished {
             since_ms: self.copies.date_unread(
                 since,
-                is_flushed && self.phase == Phase::Running,
+                is_flushed && self.phase == Phase::Running && !self.schedule.has_overdue(),
                 turn,
             ),
             is_unreadable: self.upkeep.limit_reached || setbacks.leave_files_unread(),

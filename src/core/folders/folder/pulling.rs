@@ -95,7 +95,8 @@ impl Folder {
         }
         self.log(path, cause, turn);
         // Older versions send git's temporary files, of which nobody needs a copy.
-        self.puller.declines |= entry.kind.has_content() && !is_git_lock(path);
+        self.puller.declines |=
+            why == Untaken::Ignored && entry.kind.has_content() && !is_git_lock(path);
         self.note_untaken(peer, path, entry.kind.has_content().then_some(why));
         if may_rename {
             self.exclusions.note_ignored(path, entry, &view!(self));

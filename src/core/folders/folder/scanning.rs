@@ -151,7 +151,9 @@ impl Folder {
 
     /// Whether local changes may exist that are not in the index yet.
     pub(super) fn is_behind(&self) -> bool {
-        self.schedule.is_behind() || self.publisher.departures.are_pending(&self.schedule)
+        self.schedule.is_behind()
+            || self.publisher.frees > 0
+            || self.publisher.departures.are_pending(&self.schedule)
     }
 
     /// Counts a finding for the pacing, if the index is going to take it as an edit.
@@ -398,6 +400,7 @@ impl Folder {
     pub fn release(&mut self, release: Release, turn: &mut Turn) {
         match release {
             Release::Remove(number, files) => {
+                self.publisher.frees += 1;
                 for path in files.iter().map(|file| &file.path) {
                     if let Some(row) = self.index.get(path) {
                         self.puller.departed.forget(&row.entry);
@@ -415,6 +418,7 @@ impl Folder {
                 });
             }
             Release::Removed(files) => {
+                self.publisher.frees = self.publisher.frees.saturating_sub(1);
                 self.publisher.freed_during = *turn.numbers;
                 for (path, is_gone) in files {
                     if is_gone

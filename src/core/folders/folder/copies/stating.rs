@@ -30,7 +30,7 @@ pub(super) fn hash_of(value: impl Hash) -> u64 {
 
 impl Copies {
     /// The part of the statement that is the same for all members. `ignores_files`: whether the
-    /// rules leave out files that a member has, so that this device cannot pass them on.
+    /// rules ignore files that a member has, so that this device cannot pass them on.
     pub fn statement(
         &self,
         ignores_files: bool,

@@ -107,6 +107,8 @@ pub(super) struct Publisher {
     pub suspects: Suspects,
     /// Whether the store was asked to trust them under the current conditions.
     pub trusting: bool,
+    /// Number of running tasks that free files. Those files are in no index, but may stay.
+    pub frees: usize,
     /// The scans up to this number may have seen files that are freed by now.
     pub freed_during: u64,
     /// The files that have left the index to be freed, and have stayed.

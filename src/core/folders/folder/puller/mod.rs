@@ -32,7 +32,7 @@ pub(in crate::folders) struct Puller {
     pub(super) wants: Wants,
     pub(super) moves: Moves,
     pub(super) departed: Departed,
-    /// Whether a member has a file that the present rules leave out.
+    /// Whether a member has a file that the present rules ignore.
     pub(super) declines: bool,
     /// Whether entries were dropped because there were too many wants.
     pub(super) overrun: bool,

@@ -305,6 +305,14 @@ fn run(seed: u64) -> BTreeSet<Feature> {
     mixture.occurred
 }
 
+/// In turn: a record and a statement that arrive late, an excluded file that is deleted, a save
+/// that changes while it is hashed, and a wait during a free.
+#[test]
+#[ignore = "full: slow"]
+fn claims_are_true_in_rare_orders_of_events() {
+    [225, 946, 376, 440, 730].into_iter().for_each(|seed| _ = run(seed));
+}
+
 #[test]
 #[ignore = "full: slow"]
 fn every_claim_is_true_wherever_features_meet() {
