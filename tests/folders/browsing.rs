@@ -252,6 +252,13 @@ fn an_offer_shows_its_size_and_files_until_it_is_unshared() {
     assert!(lap.node().tell(&["folders"]).contains(" free)"));
     assert_eq!(column(&ls(&lap, &["notes/2024"])["entries"], "relative"), ["2024/a"]);
     assert_refused(lap.try_folder(&["cat", "notes/2024/a"]), "only offered");
+    let own = tempfile::tempdir().expect("a directory");
+    let key = own.path().join("key").display().to_string();
+    lap.folder(&["add", &own.path().display().to_string()]);
+    let done = lap.try_folder(&["exclude", "notes/2024", &key]);
+    assert!(done.stdout.contains("excluded"), "the other path is not left out: {done:?}");
+    assert_refused(done, "only offered");
+    lap.folder(&["leave", &own.path().display().to_string()]);
 
     lap.folder(&["accept", "notes", "--on-demand"]);
     nas.wait_for(&[&lap]);

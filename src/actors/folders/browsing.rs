@@ -237,7 +237,8 @@ impl Handler<SelectPaths> for Folders {
             caller.answer(selected.map_err(refused).map(|(conditions, refusals)| {
                 actor.handle_event(Event::Conditions { folder, conditions }, ctx);
                 // The purpose of an exclusion may have changed, which the conditions do not show.
-                actor.handle_event(Event::Noticed { folder, paths: Vec::new(), rescan: true }, ctx);
+                let rescan = refusals.iter().any(Option::is_none);
+                actor.handle_event(Event::Noticed { folder, paths: Vec::new(), rescan }, ctx);
                 refusals.into_iter().map(|why| why.map(refused)).collect()
             }))
         });

@@ -133,13 +133,7 @@ impl Folders {
         ctx: &mut Context<Self>,
     ) {
         let folder = known.key.id();
-        let done = FolderDone {
-            name: known.name.clone(),
-            path: known.root(),
-            inside: path.to_string(),
-            count: 0,
-            bytes: 0,
-        };
+        let done = FolderDone { name: known.name.clone(), path: known.root(), count: 0, bytes: 0 };
         let paused = self.store.options(&folder).paused;
         match action {
             FolderAction::Pause | FolderAction::Resume => {

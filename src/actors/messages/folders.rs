@@ -187,8 +187,7 @@ pub struct FolderDone {
     pub name: String,
     /// The folder's directory.
     pub path: PathBuf,
-    /// The path in the folder that the request has named; empty for the whole folder.
-    pub inside: String,
+
     /// Number of confirmed or reverted changes, or of purged versions.
     pub count: u64,
     /// Size of the purged versions.

@@ -44,8 +44,8 @@ pub struct PathExplanation {
     /// What it is on this device.
     pub state: PathStanding,
     /// One of `synced`, `waiting`, `only_here`, `receiving`, `on_demand`, `ignored`, `excluded`,
-    /// `private`, `companion`, `paused`, `stopped`, `unreadable`, `paced`, `open`, `scanning`, `held`,
-    /// `deleted`, `absent` and `unknown`. More may be added.
+    /// `private`, `companion`, `paused`, `stopped`, `unreadable`, `paced`, `open`, `scanning`,
+    /// `held`, `deleted`, `absent` and `unknown`. More may be added.
     pub reason: String,
     /// The path in the folder that the reason concerns. It may be above or below the given one.
     pub about: String,
@@ -286,5 +286,5 @@ fn published(
 fn clock(unix_ms: u64) -> String {
     let time =
         jiff::Timestamp::from_millisecond(unix_ms.cast_signed()).unwrap_or(jiff::Timestamp::MAX);
-    jiff::tz::TimeZone::system().to_datetime(time).strftime("%H:%M:%S ").to_string()
+    jiff::tz::TimeZone::system().to_datetime(time).strftime("%H:%M:%S").to_string()
 }

@@ -21,7 +21,8 @@ use crate::folders::index::FolderPath;
 operations! {
     /// Returns paths, or a whole folder, to on demand
     ///
-    /// It removes the local files that another member then finds on its disk. All others stay synced.
+    /// It removes the local files that another member then finds on its disk. All others
+    /// stay synced.
     free_paths: post "/api/v1/folders/free" (AskFree) -> Freed, patient, body_max(PATHS_BODY_BYTES_MAX);
         [tag = "files"] 200 "what was removed, and what stays", 409 "the request was refused";
 }

@@ -37,7 +37,8 @@ const PATTERNS: &str = "a pattern covers only the files that exist now; one in .
 operations! {
     /// Finds the paths that typed ones mean, on any member
     ///
-    /// A name matches in any Unicode form. `*`, `?`, `[ab]` and `**` are expanded, unless a file has that very name.
+    /// A name matches in any Unicode form. `*`, `?`, `[ab]` and `**` are expanded, unless a file
+    /// has that very name.
     look_up_paths: post "/api/v1/folders/lookup" (AskLookup) -> PathsFound, patient, body_max(PATHS_BODY_BYTES_MAX);
         [tag = "files"] 200 "the matches of each path";
 }

@@ -21,7 +21,8 @@ use crate::store::paths;
 operations! {
     /// Syncs a path that is excluded, withheld or on demand
     ///
-    /// The path may be below an excluded one. The folder itself ends all exclusions, and syncing on demand.
+    /// The path may be below an excluded one. The folder itself ends all exclusions, and
+    /// syncing on demand.
     include_folder: post "/api/v1/folders/include" (AskFolderPath) -> FolderResult, patient;
         [tag = "files"] 200 "done", 409 "the request was refused";
     /// Stops syncing a path on this machine
@@ -62,8 +63,8 @@ pub struct Excluded {
     /// The folder.
     #[serde(flatten)]
     pub result: FolderResult,
-    /// The members that have confirmed a copy of all synced files at the path; ignored files are not synced. If there
-    /// is none, the local files may be the only copy.
+    /// The members that have confirmed a copy of all synced files at the path; ignored files are
+    /// not synced. If there is none, the local files may be the only copy.
     #[serde(default)]
     pub copies: Vec<FolderMember>,
     /// With `free`, what was removed.

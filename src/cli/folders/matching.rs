@@ -28,9 +28,12 @@ pub fn look_up(
     client: &Client,
     typed: &[PathBuf],
     deleted: bool,
-) -> Result<Vec<PathMatches>, CliError> {
+) -> Result<Vec<Result<PathMatches, CliError>>, CliError> {
     let all = client.call(&op::folders())?;
-    ask(client, typed.iter().map(|path| inside(&all, path)).collect::<Result<_, _>>()?, deleted)
+    let paths = Vec::from_iter(typed.iter().map(|path| inside(&all, path)));
+    let found = ask(client, paths.iter().flatten().cloned().collect(), deleted)?;
+    let errors = paths.into_iter().filter_map(Result::err);
+    Ok(found.into_iter().map(Ok).chain(errors.map(Err)).collect())
 }
 
 /// The paths to act on. A plain path without a match stands for itself, after a warning.

@@ -35,8 +35,10 @@ fn for_each_folder(
     let mut folders: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let mut results = Vec::new();
     for found in look_up(client, &args.paths, false)? {
-        results.push(choose(&found).map(|paths| {
-            folders.entry(found.folder.unwrap_or(found.path)).or_default().extend(paths)
+        results.push(found.and_then(|found| {
+            let paths = choose(&found)?;
+            folders.entry(found.folder.unwrap_or(found.path)).or_default().extend(paths);
+            Ok(())
         }));
     }
     results.extend(folders.into_values().filter(|paths| !paths.is_empty()).map(act));

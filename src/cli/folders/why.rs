@@ -10,8 +10,8 @@ use crate::cli::error::CliError;
 use crate::cli::table::sentence;
 
 pub fn why(client: &Client, args: &SomePaths) -> Result<(), CliError> {
-    CliError::gravest(look_up(client, &args.paths, true)?.iter().map(|found| {
-        targets(found)?.iter().try_for_each(|path| {
+    CliError::gravest(look_up(client, &args.paths, true)?.into_iter().map(|found| {
+        targets(&found?)?.iter().try_for_each(|path| {
             call_and_print(client, &op::why_path().with("path", path), args.json, lines).map(drop)
         })
     }))

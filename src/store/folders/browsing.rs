@@ -8,7 +8,7 @@ use super::listers::Source;
 use super::root::Root;
 use super::site::{Site, locked};
 use super::stamp::stamp;
-use super::walk::Walk;
+use super::walk::{Tolerance, Walk};
 use crate::folders::FolderId;
 use crate::folders::browsing::listing::{Item, ListQuery, Lister, Listing, Page, Shape, merge};
 use crate::folders::browsing::{DiskResult, DiskTask};
@@ -160,7 +160,7 @@ fn add_local(root: &Root, query: &ListQuery, lister: &mut Lister) -> io::Result<
     for path in excluded.iter().filter(is_topmost) {
         let from = if is_within(top, path) { top } else { path };
         if is_within(from, top) {
-            Walk::new(root, usize::MAX).tolerant().run(from, &mut |path, meta| {
+            Walk::new(root, usize::MAX).with(Tolerance::All).run(from, &mut |path, meta| {
                 let is_new = !is_near(path) && filter.selection.excludes(path);
                 if is_new { add(path, meta) } else { Ok(()) }
             })?;

@@ -12,7 +12,7 @@ use super::history::surface;
 use super::root::{Place, Root};
 use super::site::{Site, locked};
 use super::stamp::{is_as_it_was, stamp};
-use super::walk::Walk;
+use super::walk::{Tolerance, Walk};
 use crate::folders::browsing::{
     COPIES_MAX, Candidate, FreeScope, Held, Inventory, Kept, NamedKind, Tag, WhyKept,
 };
@@ -76,7 +76,8 @@ pub(super) fn recover_all(site: &Site) -> io::Result<()> {
     });
     visited.map_err(io::Error::other)?;
     let root = open_root(site)?;
-    paths.iter().try_for_each(|path| recover(&root, path))
+    // One failure must not keep the other files aside.
+    Vec::from_iter(paths.iter().map(|path| recover(&root, path))).into_iter().collect()
 }
 
 /// The stamp of a file if it has this content, and no database log that would change it.
@@ -285,7 +286,8 @@ pub(super) fn sweep(site: &Site, scope: &FreeScope) -> io::Result<Kept> {
     };
     for top in scope.paths.iter() {
         // The scans report the unreadable paths that are synced.
-        Walk::new(&root, usize::MAX).passing_forbidden(scope.on_demand).run(top, &mut visit)?;
+        let tolerance = if scope.on_demand { Tolerance::Forbidden } else { Tolerance::None };
+        Walk::new(&root, usize::MAX).with(tolerance).run(top, &mut visit)?;
     }
     Ok(kept)
 }

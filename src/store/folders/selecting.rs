@@ -9,7 +9,7 @@ use super::browsing::open_root;
 use super::site::{Options, Site, locked};
 use super::walk::Walk;
 use crate::folders::FolderId;
-use crate::folders::filter::{PathState, is_covered};
+use crate::folders::filter::{PathState, Selection, is_covered};
 use crate::folders::index::{FolderPath, above};
 use crate::folders::scan::Conditions;
 
@@ -36,12 +36,15 @@ impl FolderStore {
         choice: Choice,
     ) -> Result<Selected, AddError> {
         let site = self.existing(id)?;
-        let refusals = site.refusals(paths, choice);
+        let selection = self.options(id).selection.without(&locked(&site.guard).saved.withheld);
+        let refusals = site.refusals(paths, choice, &selection);
         let valid = paths.iter().zip(&refusals).filter(|(_, why)| why.is_none());
         let paths = BTreeSet::from_iter(valid.map(|(path, _)| path.to_string()));
+        if paths.is_empty() {
+            return Ok((locked(&site.guard).conditions().clone(), refusals));
+        }
         if choice == Choice::Include {
             // Undoing a free must not publish what the free has left private.
-            let selection = self.options(id).selection.without(&locked(&site.guard).saved.withheld);
             let (freed, paths): (BTreeSet<_>, _) =
                 paths.into_iter().partition(|path| selection.is_freed(path));
             site.change_selection(|options| {
@@ -136,10 +139,15 @@ fn unless_refused((conditions, mut refusals): Selected) -> Result<Arc<Conditions
 }
 
 impl Site {
-    fn refusals(&self, paths: &[FolderPath], choice: Choice) -> Vec<Option<AddError>> {
+    fn refusals(
+        &self,
+        paths: &[FolderPath],
+        choice: Choice,
+        selection: &Selection,
+    ) -> Vec<Option<AddError>> {
         let guard = locked(&self.guard);
         let withheld = &guard.saved.withheld;
-        let selection = locked(&self.options).selection.without(withheld);
+
         let filter = &guard.conditions().filter;
         Vec::from_iter(paths.iter().map(|path| {
             if choice != Choice::Include {

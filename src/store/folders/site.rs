@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, Once, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
@@ -105,8 +105,8 @@ pub(super) struct Site {
     /// the disk with an index that lags behind.
     pub applying: Mutex<()>,
     pub unfinished: Mutex<Unfinished>,
-    /// Done once the files are back that an earlier run has left aside while it freed them.
-    pub recovery: Once,
+    /// Set once the files are back that an earlier run has left aside while it freed them.
+    pub recovered: OnceLock<()>,
     pub partials: Partials,
     pub history: HistoryState,
     pub skipped: Skipped,
@@ -175,7 +175,7 @@ impl Site {
             abilities: Mutex::default(),
             applying: Mutex::default(),
             unfinished: Mutex::default(),
-            recovery: Once::new(),
+            recovered: OnceLock::new(),
             partials: Partials::default(),
             history: HistoryState::default(),
             skipped: Skipped::default(),

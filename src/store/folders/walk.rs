@@ -1,5 +1,6 @@
 //! Visits what is on the disk at and below a path, whatever the index and the rules say.
 
+use std::cell::OnceCell;
 use std::io;
 
 use super::root::{Place, Root, is_barred};
@@ -9,28 +10,37 @@ use crate::store::pieces::place::split;
 
 type Visit<'a> = dyn FnMut(&str, &Meta) -> io::Result<()> + 'a;
 
+/// Which unreadable directories a walk passes over.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Tolerance {
+    None,
+    /// Those that this user may not read, such as `lost+found`.
+    Forbidden,
+    /// Users exclude paths for that reason.
+    All,
+}
+
 /// A walk. It passes over kith's own files, names that cannot be synced, and mounts below its start.
 pub(super) struct Walk<'a> {
     root: &'a Root<'a>,
     depth: usize,
-    is_tolerant: bool,
-    passes_forbidden: bool,
+    tolerance: Tolerance,
+    unread: OnceCell<String>,
 }
 
 impl<'a> Walk<'a> {
     /// A walk that goes this many levels down.
     pub fn new(root: &'a Root<'a>, depth: usize) -> Walk<'a> {
-        Walk { root, depth, is_tolerant: false, passes_forbidden: false }
+        Walk { root, depth, tolerance: Tolerance::None, unread: OnceCell::new() }
     }
 
-    /// Passes over directories that cannot be read. Users exclude paths for that reason.
-    pub fn tolerant(self) -> Walk<'a> {
-        Walk { is_tolerant: true, ..self }
+    pub fn with(self, tolerance: Tolerance) -> Walk<'a> {
+        Walk { tolerance, ..self }
     }
 
-    /// Sets whether it passes over those that this user may not read, such as `lost+found`.
-    pub fn passing_forbidden(self, passes_forbidden: bool) -> Walk<'a> {
-        Walk { passes_forbidden, ..self }
+    /// The first path that could not be read.
+    pub fn into_unread(self) -> Option<String> {
+        self.unread.into_inner()
     }
 
     /// Visits each directory after what is in it.
@@ -49,11 +59,15 @@ impl<'a> Walk<'a> {
     fn tolerate(&self, path: &str, result: io::Result<()>) -> io::Result<()> {
         match result {
             Err(error)
-                if self.is_tolerant
+                if self.tolerance == Tolerance::All
                     || is_barred(&error)
-                    || self.passes_forbidden && error.kind() == io::ErrorKind::PermissionDenied =>
+                    || self.tolerance == Tolerance::Forbidden
+                        && error.kind() == io::ErrorKind::PermissionDenied =>
             {
                 log::debug!("{path} is passed over: {error}");
+                if !is_barred(&error) {
+                    self.unread.get_or_init(|| path.to_owned());
+                }
                 Ok(())
             }
             result => result,
@@ -65,7 +79,7 @@ impl<'a> Walk<'a> {
         // Another disk may have been excluded because it sleeps or hangs.
         if meta.is_dir()
             && depth > 0
-            && (depth == self.depth && !self.is_tolerant || !meta.mounted)
+            && (depth == self.depth && self.tolerance != Tolerance::All || !meta.mounted)
             && let Some(place) = unless_gone(self.root.enter(above, path))?
         {
             self.list(&place, depth, visit)?;

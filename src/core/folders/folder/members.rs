@@ -547,7 +547,7 @@ impl Folder {
         self.contacts.reachable()
     }
 
-    /// A member has stopped holding these files, so it no longer counts as their copy.
+    /// A member is freeing these files, so it no longer counts as their copy.
     pub fn left_with(&mut self, peer: &NodeId, files: &[NamedKind], turn: &Turn) {
         if files.is_empty() {
             return;

@@ -115,14 +115,15 @@ impl<'a> Scanner<'a> {
         let full = matches!(scope, Scope::Full { .. });
         if full {
             site.resolve_root();
-            site.recovery.call_once(|| {
-                if let Err(error) = super::freeing::recover_all(site) {
-                    log::warn!(
+            if site.recovered.get().is_none() {
+                match super::freeing::recover_all(site) {
+                    Ok(()) => _ = site.recovered.get_or_init(|| ()),
+                    Err(error) => log::warn!(
                         "cannot finish an interrupted free in {}: {error}",
                         site.root.display()
-                    );
+                    ),
                 }
-            });
+            }
         }
         scanner.count_unfreed(&scope).map_err(index_stop)?;
         match scope {

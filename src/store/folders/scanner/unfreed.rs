@@ -8,9 +8,11 @@ use crate::folders::filter::is_rules_file;
 use crate::folders::safety::Safety;
 use crate::folders::scan::Scope;
 use crate::folders::status::PATHS_SHOWN;
+use crate::os::Meta;
 use crate::store::database::DbError;
 use crate::store::folders::site::locked;
-use crate::store::folders::walk::Walk;
+use crate::store::folders::walk::{Tolerance, Walk};
+use crate::text::typed::{composed, decomposed};
 
 impl Scanner<'_> {
     pub(super) fn count_unfreed(&self, scope: &Scope) -> Result<(), DbError> {
@@ -29,9 +31,16 @@ impl Scanner<'_> {
             }
         };
         for rule in rules {
-            let files =
-                if self.frees_space(&rule)? { self.files_in(&rule) } else { Safety::default() };
-            locked(&site.unfreed).insert(rule, files);
+            let forms = self
+                .frees_space(&rule)?
+                .then(|| BTreeSet::from([rule.clone(), composed(&rule), decomposed(&rule)]));
+            // Some disks find a file under each form, so they must not be added up.
+            let files = forms
+                .iter()
+                .flatten()
+                .map(|form| self.files_in(form))
+                .max_by_key(|files| files.only_here);
+            locked(&site.unfreed).insert(rule, files.unwrap_or_default());
         }
         Ok(())
     }
@@ -50,28 +59,35 @@ impl Scanner<'_> {
         Ok(first.is_some_and(|path| matches!(self.root.locate(&path), Ok(None))))
     }
 
+    /// A directory that cannot be read counts as one file of unknown age.
     fn files_in(&self, rule: &str) -> Safety {
         let filter = &self.root.conditions.filter;
         let mut files = Safety::default();
-        let walked = Walk::new(&self.root, usize::MAX).tolerant().run(rule, &mut |path, meta| {
-            if (meta.is_file() || meta.is_link())
-                && filter.selection.rule(path).0 == rule
+        let mut count = |path: &str, meta: Option<&Meta>| {
+            if filter.selection.rule(path).0 == rule
                 && !is_rules_file(path)
                 && !filter.is_litter(path)
-                && !filter.rules_out(path, false)
+                && !filter.rules_out(path, meta.is_none())
             {
-                let changed_ms = meta.changed.0.max(0).cast_unsigned().saturating_mul(1_000);
+                let changed_ms =
+                    meta.map(|meta| meta.changed.0.max(0).cast_unsigned().saturating_mul(1_000));
                 files.only_here += 1;
                 files.only_here_since_ms =
-                    files.only_here_since_ms.into_iter().chain([changed_ms]).min();
+                    files.only_here_since_ms.into_iter().chain(changed_ms).min();
                 if files.only_here_paths.len() < PATHS_SHOWN {
                     files.only_here_paths.push(path.to_owned());
                 }
             }
+        };
+        let walk = Walk::new(&self.root, usize::MAX).with(Tolerance::All);
+        let walked = walk.run(rule, &mut |path, meta| {
+            if meta.is_file() || meta.is_link() {
+                count(path, Some(meta));
+            }
             Ok(())
         });
-        if let Err(error) = walked {
-            log::warn!("cannot count the files in {}: {error}", self.site().path(rule).display());
+        if let Some(path) = walk.into_unread().or(walked.err().map(|_| rule.to_owned())) {
+            count(&path, None);
         }
         files
     }

@@ -2,6 +2,8 @@
 
 use super::*;
 use crate::folders::safety::Safety;
+use crate::os::Op;
+use crate::store::folders::Choice;
 use crate::store::folders::freeing::aside_name;
 
 fn with_parked_file() -> Bench {
@@ -12,13 +14,34 @@ fn with_parked_file() -> Bench {
     bench
 }
 
+fn only_here(bench: &Bench) -> Vec<String> {
+    assert_eq!(bench.index(), [""; 0]);
+    let mut safety = Safety::default();
+    bench.store.add_excluded_files(&bench.id, &mut safety);
+    safety.only_here_paths
+}
+
+/// Restarts with a disk on which an operation fails the first time.
+fn failing_once(bench: Bench, failing: Op) -> Bench {
+    let left = Arc::new(AtomicI64::new(0));
+    let counter = left.clone();
+    let bench = bench.with_faults(Faults::when(move |op| {
+        op == failing && counter.fetch_sub(1, Ordering::Relaxed) > 0
+    }));
+    left.store(1, Ordering::Relaxed);
+    bench
+}
+
 #[test]
-fn a_file_that_a_crash_has_left_aside_gets_its_name_back() {
+fn a_file_that_a_crash_has_left_aside_gets_its_name_back_also_after_a_failure() {
     let bench = with_parked_file();
     bench.store.defer(&bench.id, &["d".into()].into()).unwrap();
     let aside = String::from_utf8(aside_name("d/a")).unwrap();
     fs::rename(bench.path("d/a"), bench.path("d").join(aside)).unwrap();
-    assert_eq!(bench.restart().index(), ["d/a"]);
+    let bench = failing_once(bench, Op::Rename);
+    bench.scan();
+    assert_eq!(bench.read("d/a"), None);
+    assert_eq!(bench.index(), ["d/a"]);
 }
 
 #[test]
@@ -27,13 +50,17 @@ fn files_in_an_exclusion_of_version_0_5_are_only_here_if_it_was_freed() {
     bench.store.set_options(&bench.id, |options| options.selection.exclude("d")).unwrap();
     let bench = bench.restart();
     bench.write("d/new", "photo");
-    let only_here = || {
-        assert_eq!(bench.index(), [""; 0]);
-        let mut safety = Safety::default();
-        bench.store.add_excluded_files(&bench.id, &mut safety);
-        safety.only_here_paths
-    };
-    assert_eq!(only_here(), [""; 0]);
+    assert_eq!(only_here(&bench), [""; 0]);
     fs::remove_file(bench.path("d/a")).unwrap();
-    assert_eq!(only_here(), ["d/new"]);
+    assert_eq!(only_here(&bench), ["d/new"]);
+}
+
+#[test]
+fn a_freed_exclusion_is_not_taken_for_empty_if_it_is_unreadable_or_in_another_unicode_form() {
+    let bench = Bench::new();
+    bench.store.select(&bench.id, &["é".into()], Choice::ExcludeToFree).unwrap();
+    bench.write("e\u{301}/new", "photo");
+    let bench = failing_once(bench, Op::List);
+    assert_eq!(only_here(&bench), ["e\u{301}"]);
+    assert_eq!(only_here(&bench), ["e\u{301}/new"]);
 }

@@ -203,3 +203,39 @@ fn rules_follow_a_rename_across_a_restart_and_nothing_leaks_meanwhile() {
         });
     }
 }
+
+/// ownCloud client issues 6716 and 7316: a new file is lost with its deselected directory.
+#[test]
+fn a_file_that_is_saved_during_a_pause_outlives_the_deletion_of_its_freed_directory() {
+    play(members(2), |world| {
+        world.free(LAPTOP, "d");
+        world.wait();
+        world.begin(LAPTOP, Accident::Pause);
+        world.delete(NAS, "d");
+        world.write(LAPTOP, "d/new");
+        world.wait();
+        world.end(LAPTOP, Accident::Pause);
+        world.wait();
+        for i in world.all() {
+            assert_eq!(world.names(i), ["a", "b.txt", "d/new", "m/a", "m/b"]);
+        }
+    });
+}
+
+/// ownCloud client issues 6936 and 6876: a change to files on demand deletes what is being
+/// deselected, and the change back downloads nothing.
+#[test]
+fn a_free_during_an_exclusion_deletes_nothing_and_both_can_be_undone() {
+    play(members(2), |world| {
+        let files = world.files(NAS);
+        world.exclude_and_free(LAPTOP, "d");
+        let time = world.rng.below(SECOND / 10);
+        world.run_for(time);
+        world.free(LAPTOP, "");
+        world.wait();
+        assert_eq!(world.names(LAPTOP), [""; 0]);
+        ["", "d"].into_iter().for_each(|path| world.include(LAPTOP, path));
+        world.wait();
+        world.check_all_have(&files);
+    });
+}
