@@ -35,18 +35,18 @@ pub struct Anchors {
     /// Mount points and subvolumes below the root.
     mounts: BTreeMap<String, Identity>,
     /// Directories whose contents are not evidence, and why.
-    doubts: BTreeMap<String, HoldReason>,
+    unverified: BTreeMap<String, HoldReason>,
 }
 
 impl Anchors {
     /// Compares the root with the indexed one. `behind`: whether the folder or the index is older than the other
-    /// remembers it. Returns whether there is new doubt or anything else to save.
+    /// remembers it. Returns whether there is anything to save.
     pub fn observe_root(&mut self, identity: Identity, behind: bool) -> bool {
         let before = self.root.replace(identity);
         if behind {
-            self.doubts.insert(String::new(), HoldReason::Restored);
+            self.unverified.insert(String::new(), HoldReason::Restored);
         } else if before.is_some_and(|before| before.differs_from(&identity)) {
-            self.doubts.insert(String::new(), HoldReason::Replaced);
+            self.unverified.insert(String::new(), HoldReason::Replaced);
         }
         behind || before != self.root
     }
@@ -67,7 +67,7 @@ impl Anchors {
     pub fn observe_directory(&mut self, path: &str, mount: Option<Identity>) -> bool {
         let Some(identity) = mount else {
             return self.mounts.contains_key(path)
-                && self.doubts.insert(path.into(), HoldReason::Unmounted)
+                && self.unverified.insert(path.into(), HoldReason::Unmounted)
                     != Some(HoldReason::Unmounted);
         };
         let before = self.mounts.insert(path.into(), identity);
@@ -75,19 +75,19 @@ impl Anchors {
         {
             // A new mount hides what was indexed below it. A disk that comes back was out of sight, and may have been
             // changed elsewhere.
-            self.doubts.insert(path.into(), HoldReason::Replaced);
+            self.unverified.insert(path.into(), HoldReason::Replaced);
             return true;
         }
         before != Some(identity)
     }
 
     fn is_unmounted_at(&self, path: &str) -> bool {
-        self.doubts.get(path) == Some(&HoldReason::Unmounted)
+        self.unverified.get(path) == Some(&HoldReason::Unmounted)
     }
 
     /// Whether the file system that a path belongs to is missing. Such paths are neither scanned nor written.
     pub fn is_unmounted(&self, path: &str) -> bool {
-        self.doubts
+        self.unverified
             .iter()
             .any(|(mount, why)| *why == HoldReason::Unmounted && is_within(path, mount))
     }
@@ -99,7 +99,8 @@ impl Anchors {
 
     /// Stops waiting for missing file systems. The next scan finds their files missing, and those deletions are held.
     pub fn give_up_mounts(&mut self) {
-        for (path, why) in self.doubts.iter_mut().filter(|(_, why)| **why == HoldReason::Unmounted)
+        for (path, why) in
+            self.unverified.iter_mut().filter(|(_, why)| **why == HoldReason::Unmounted)
         {
             self.mounts.remove(path);
             *why = HoldReason::Replaced;
@@ -108,30 +109,30 @@ impl Anchors {
 
     /// Whether a file system is missing.
     pub fn waits_for_mounts(&self) -> bool {
-        self.doubts.values().any(|why| *why == HoldReason::Unmounted)
+        self.unverified.values().any(|why| *why == HoldReason::Unmounted)
     }
 
     /// Forgets a mount point that is ignored now. Returns whether it was known.
     pub fn forget_mount(&mut self, path: &str) -> bool {
-        self.doubts.remove(path);
+        self.unverified.remove(path);
         self.mounts.remove(path).is_some()
     }
 
-    /// Doubts the whole folder, because its root was created again.
-    pub fn doubt_root(&mut self) {
+    /// Marks the whole folder as unverified, because its root was created again.
+    pub fn distrust_root(&mut self) {
         self.mounts.clear();
-        self.doubts.clear();
-        self.doubts.insert(String::new(), HoldReason::Replaced);
+        self.unverified.clear();
+        self.unverified.insert(String::new(), HoldReason::Replaced);
     }
 
     /// Accepts the folder as it is, because it agrees with the index. Missing file systems are still waited for.
     pub fn trust(&mut self) {
-        self.doubts.retain(|_, why| *why == HoldReason::Unmounted);
+        self.unverified.retain(|_, why| *why == HoldReason::Unmounted);
     }
 
     /// The directories whose contents are not evidence.
-    pub fn doubts(&self) -> Vec<Hold> {
-        self.doubts
+    pub fn unverified(&self) -> Vec<Hold> {
+        self.unverified
             .iter()
             .map(|(path, reason)| Hold { path: path.clone(), reason: *reason })
             .collect()
@@ -147,7 +148,7 @@ mod tests {
     }
 
     fn reasons(anchors: &Anchors) -> Vec<HoldReason> {
-        anchors.doubts().into_iter().map(|hold| hold.reason).collect()
+        anchors.unverified().into_iter().map(|hold| hold.reason).collect()
     }
 
     #[test]

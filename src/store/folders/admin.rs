@@ -184,7 +184,7 @@ impl FolderStore {
         let earlier: FolderState = tables.item(&id, Item::State)?.unwrap_or_default();
         let state = FolderState { mass_changes: earlier.mass_changes, ..FolderState::joining() };
         let mut guard: super::guard::Saved = tables.item(&id, Item::Guard)?.unwrap_or_default();
-        let was_trusted = std::mem::take(&mut guard.anchors).doubts().is_empty();
+        let was_trusted = std::mem::take(&mut guard.anchors).unverified().is_empty();
         let is_new = tables.item::<Options>(&id, Item::Options)?.is_none();
         let mut privacy =
             if is_new { Privacy::of_new_folder() } else { Privacy::load(tables, &id)? };
@@ -356,7 +356,7 @@ impl FolderStore {
         }
         site.change_anchors(|anchors, _| {
             if missing {
-                anchors.doubt_root();
+                anchors.distrust_root();
             }
             anchors.give_up_mounts();
             true

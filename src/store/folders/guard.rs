@@ -291,7 +291,7 @@ impl Site {
 
     /// Saves what has changed, and makes new conditions if they differ.
     fn publish(&self, guard: &mut Guard) {
-        // Doubts count at once. If they are lost, the next start finds their causes again.
+        // A directory is unverified at once. After a crash, the next start finds the cause again.
         if let Err(error) = self.save_guard(guard) {
             log::debug!("{error}");
         }
@@ -349,9 +349,9 @@ impl Site {
                 guard.saved.withheld.iter().take(PATHS_SHOWN).cloned().collect();
         }
         if changed {
-            let doubts = guard.saved.anchors.doubts();
+            let unverified = guard.saved.anchors.unverified();
             guard.conditions =
-                Arc::new(Conditions { epoch: guard.conditions.epoch + 1, filter, doubts });
+                Arc::new(Conditions { epoch: guard.conditions.epoch + 1, filter, unverified });
         }
     }
 

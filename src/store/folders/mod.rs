@@ -292,9 +292,9 @@ impl FolderStore {
         Scanner::run(&site, number, scope, paced, &mut send)
     }
 
-    /// Drops the doubts about a folder, unless its conditions have changed since `epoch`.
+    /// Trusts a folder's directories again, unless its conditions have changed since `epoch`.
     pub fn trust(&self, id: &FolderId, epoch: u64) -> Option<Arc<Conditions>> {
-        // Rows that are not saved would be compared with the disk again, and then without the doubts.
+        // Rows that are not saved would be compared with the disk again, and then as verified.
         let site = self.site(id).filter(|site| site.tables().save_error().is_none())?;
         Some(site.change_anchors(|anchors, conditions| {
             let current = conditions.epoch == epoch;

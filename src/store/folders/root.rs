@@ -277,7 +277,7 @@ impl<'a> Root<'a> {
         let mount = file_system.map(|file_system| identity(&meta, file_system));
         let conditions =
             self.site.change_anchors(|anchors, _| anchors.observe_directory(path, mount));
-        if conditions.doubts.iter().any(|doubt| doubt.reason == HoldReason::Unmounted) {
+        if conditions.unverified.iter().any(|hold| hold.reason == HoldReason::Unmounted) {
             self.check_mounted(path)?;
         }
         if holds_state(&dir)? {

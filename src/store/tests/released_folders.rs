@@ -65,7 +65,7 @@ impl Released {
         let note = |event| match event {
             Event::Found { found, .. } => files.extend(found),
             Event::Conditions { conditions, .. } => {
-                holds = conditions.doubts.iter().map(|hold| hold.reason).collect();
+                holds = conditions.unverified.iter().map(|hold| hold.reason).collect();
             }
             other => panic!("{other:?}"),
         };

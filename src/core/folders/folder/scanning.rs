@@ -27,7 +27,7 @@ use crate::mesh::low_power::PowerMode;
 
 /// How often a stopped folder, or a missing file system, is checked.
 const PROBE_EVERY: Duration = Duration::from_secs(3);
-/// A restore that is noticed while the folder runs may still be under way. The folder stays in doubt for this long.
+/// A restore that is noticed while the folder runs may still be under way. The folder stays unverified for this long.
 const RESTORE_TAKES: Duration = Duration::from_secs(30);
 
 /// A command that waits for a full scan.
@@ -69,7 +69,7 @@ impl Folder {
         self.schedule.demand(path.clone(), turn.now);
     }
 
-    /// The files that a scan must not read now. A doubt ends only when all files are read.
+    /// The files that a scan must not read now. An unverified directory is read whole.
     fn paced(&self, now: Time) -> BTreeSet<FolderPath> {
         let held = self.schedule.pacing.held(now).chain(self.puller.moves.pinned.keys());
         held.filter(|path| !self.view().is_unverified(path)).cloned().collect()
@@ -292,7 +292,7 @@ impl Folder {
         let old = self.conditions.replace(Arc::clone(&new));
         self.publisher.trusting = false;
         // A directory that is unverified already may have been replaced or restored once more.
-        for hold in &new.doubts {
+        for hold in &new.unverified {
             let under_way = hold.reason == HoldReason::Restored && old.is_some();
             let until = if under_way { turn.now + RESTORE_TAKES } else { turn.now };
             self.publisher.suspect_until = self.publisher.suspect_until.max(Some(until));

@@ -92,7 +92,7 @@ impl Applier<'_> {
             }
         }
         // What was committed while the move waited follows the database.
-        if !is_known && (database.is_none() || !self.root.conditions.doubts.is_empty()) {
+        if !is_known && (database.is_none() || !self.root.conditions.unverified.is_empty()) {
             return Err(Failure::Changed);
         }
         route.from.dir.rename(&old_name, &route.to.dir, &new_name)?;

@@ -46,7 +46,7 @@ impl Unpacked {
 
 fn unpack(root: &Root, repository: &str) -> io::Result<bool> {
     let folder = &root.site.folder;
-    if folder.receive_only || !folder.key.writes() || !root.conditions.doubts.is_empty() {
+    if folder.receive_only || !folder.key.writes() || !root.conditions.unverified.is_empty() {
         return Ok(false);
     }
     match unless_gone(unpack_all(root, repository)) {

@@ -106,7 +106,7 @@ fn a_folder_that_is_restored_in_place_is_doubted_across_restarts() {
     bench.index();
     fs::write(bench.path(".kith/generation"), backup).unwrap();
     let reasons = |bench: &Bench| {
-        Vec::from_iter(bench.try_scan(FULL).unwrap().1.doubts.iter().map(|doubt| doubt.reason))
+        Vec::from_iter(bench.try_scan(FULL).unwrap().1.unverified.iter().map(|hold| hold.reason))
     };
     assert_eq!(reasons(&bench), [HoldReason::Restored]);
     let bench = bench.restart();

@@ -44,7 +44,7 @@ impl ExposureMemo {
     }
 
     /// What a holder has confirmed is void.
-    pub(super) fn doubt(&mut self, id: NodeId, unix_ms: u64) {
+    pub(super) fn invalidate(&mut self, id: NodeId, unix_ms: u64) {
         let lacking = self.lacking.entry(id).or_default();
         *lacking = PathRanges::all(lacking.since_ms().unwrap_or(unix_ms));
     }

@@ -59,7 +59,7 @@ impl Copies {
             one.reopen();
         }
         if is_partial && !was_partial {
-            self.memo.exposure.doubt(id, unix_ms);
+            self.memo.exposure.invalidate(id, unix_ms);
         } else if !is_partial && progress.wanted == 0 {
             self.memo.exposure.reported(id, &[], member.unconfirmed(), index, unix_ms);
         }
@@ -93,7 +93,7 @@ impl Copies {
         let earlier = one.dropped_at.replace(statement.dropped_at);
         let has_dropped = earlier.is_some_and(|mark| mark != statement.dropped_at);
         if has_dropped {
-            self.memo.exposure.doubt(id, unix_ms);
+            self.memo.exposure.invalidate(id, unix_ms);
         }
         let gaps = Vec::from_iter(statement.gaps.iter().map(|(start, end)| (&**start, &**end)));
 
@@ -177,7 +177,7 @@ impl Copies {
         if summary.mark < known.mark {
             // It has lost records.
             self.memo.observations.values_mut().for_each(|one| _ = one.copied_to.remove(&id));
-            self.memo.exposure.doubt(id, summary.heard_ms);
+            self.memo.exposure.invalidate(id, summary.heard_ms);
         } else if summary.mark == known.mark {
             summary.digest = summary.digest.or(known.digest);
         }

@@ -7,7 +7,7 @@ use crate::folders::index::{FolderPath, is_within};
 use crate::folders::status::{Hold, HoldReason, PATHS_SHOWN};
 
 impl<'a> FolderView<'a> {
-    /// Whether an unpublished change depends on a doubt.
+    /// Whether an unpublished change is in an unverified directory.
     pub fn has_unverified_changes(&self) -> bool {
         !self.receive_only
             && self.unverified().any(|hold| self.has_local_changes_within(&hold.path))
@@ -25,7 +25,7 @@ impl<'a> FolderView<'a> {
     }
 
     pub fn unverified(&self) -> impl Iterator<Item = &'a Hold> + use<'a> {
-        self.conditions.into_iter().flat_map(|conditions| &conditions.doubts)
+        self.conditions.into_iter().flat_map(|conditions| &conditions.unverified)
     }
 
     /// Whether what is at a path is no evidence of a deliberate change.

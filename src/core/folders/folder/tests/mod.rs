@@ -85,8 +85,8 @@ impl Bench {
     }
 
     fn distrust(&mut self, reason: HoldReason) {
-        let doubts = vec![Hold { path: String::new(), reason }];
-        self.folder.conditions = Some(Arc::new(Conditions { doubts, ..Conditions::default() }));
+        let unverified = vec![Hold { path: String::new(), reason }];
+        self.folder.conditions = Some(Arc::new(Conditions { unverified, ..Conditions::default() }));
     }
 
     fn wait(&mut self, seconds: u64) {

@@ -220,8 +220,8 @@ impl World {
         assert!(machine.jobs.is_empty(), "member {i} has not answered {:?}", machine.jobs);
         assert!(machine.requests.is_empty(), "member {i} has not ended {:?}", machine.requests);
         assert!(machine.store.partials.is_empty(), "member {i} keeps {:?}", machine.store.partials);
-        let doubts = machine.store.db.anchors.doubts();
-        assert!(doubts.is_empty(), "member {i} still doubts {doubts:?}");
+        let unverified = machine.store.db.anchors.unverified();
+        assert!(unverified.is_empty(), "member {i} has unverified directories: {unverified:?}");
         let local_changes = self.index(i).expect("the folder is open").local_changes();
         assert!(
             machine.receive_only || local_changes.is_empty(),

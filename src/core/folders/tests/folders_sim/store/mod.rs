@@ -107,10 +107,11 @@ impl Store {
 
     /// Brings the conditions up to date. `observed`: whether the anchors have changed.
     pub fn update_conditions(&mut self, filter: Arc<Filter>, observed: bool) -> Arc<Conditions> {
-        let doubts = self.db.anchors.doubts();
-        if observed || doubts != self.conditions.doubts || filter != self.conditions.filter {
+        let unverified = self.db.anchors.unverified();
+        if observed || unverified != self.conditions.unverified || filter != self.conditions.filter
+        {
             self.conditions =
-                Arc::new(Conditions { epoch: self.conditions.epoch + 1, filter, doubts });
+                Arc::new(Conditions { epoch: self.conditions.epoch + 1, filter, unverified });
         }
         Arc::clone(&self.conditions)
     }
@@ -130,7 +131,7 @@ impl Store {
             self.db.park(path);
         }
         let is_current =
-            self.tree.generation == self.db.generation && self.db.anchors.doubts().is_empty();
+            self.tree.generation == self.db.generation && self.db.anchors.unverified().is_empty();
         let Db { parked, history, members, .. } = std::mem::take(&mut self.db);
         self.db = Db { parked, history, members, ..Db::joining(None) };
         if is_current {

@@ -123,7 +123,7 @@ impl World {
             store.db.anchors.give_up_mounts();
             if store.tree.missing {
                 self.recreate_root(i);
-                self.machines[i].store.db.anchors.doubt_root();
+                self.machines[i].store.db.anchors.distrust_root();
                 self.open(i);
                 at += SECOND;
             }
