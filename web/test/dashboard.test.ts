@@ -55,6 +55,7 @@ it("lets the deepest checkbox decide, and counts what will be downloaded", () =>
   choice.set("a/b/c", false, 5);
   expect([choice.has("ab"), choice.has("a/x"), choice.has("a/b/x"), choice.isMixed("a"), choice.bytes(100)]).toEqual([true, false, true, true, 55]);
   expect(choice.request().select?.map(({ path }) => path)).toEqual(["a", "a/b", "a/b/c"]);
+  expect([false, true].map((merge) => choice.request(merge).select?.[0]?.on_demand)).toEqual([true, false]);
   choice.set("", false, 0);
   expect([choice.request(), choice.bytes(100)]).toEqual([{ on_demand: true, select: [] }, 0]);
 });

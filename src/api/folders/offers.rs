@@ -119,7 +119,7 @@ pub struct AskAccept {
     pub select: Vec<SelectedPath>,
 }
 
-/// A path that is included or excluded.
+/// A path that is included, on demand or excluded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -128,6 +128,9 @@ pub struct SelectedPath {
     pub path: String,
     /// Whether it is synced.
     pub include: bool,
+    /// Whether a path that is not included is on demand, instead of excluded.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub on_demand: bool,
 }
 
 /// Body of `POST folders/accept-all`.
@@ -280,10 +283,11 @@ async fn accept(
 
 fn selection(on_demand: bool, paths: &[SelectedPath]) -> Result<Selection, Failure> {
     let mut selection = Selection { on_demand, ..Selection::default() };
-    for SelectedPath { path, include } in paths {
+    for SelectedPath { path, include, on_demand } in paths {
         match relative(path)? {
             "" => return Err(Failure::usage("a selected path is empty", "use on_demand instead")),
             path if *include => selection.include(path),
+            path if *on_demand => selection.free(path),
             path => selection.exclude(path),
         }
     }
@@ -397,4 +401,17 @@ fn find(
             format!("run {KITH} folders to list the offers"),
         )
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_that_is_not_included_is_excluded_unless_it_is_on_demand() {
+        let paths = r#"[{"path": "a", "include": false, "on_demand": true},
+                        {"path": "a/b", "include": true}, {"path": "c", "include": false}]"#;
+        let chosen = selection(false, &serde_json::from_str::<Vec<_>>(paths).unwrap()).unwrap();
+        assert!(chosen.defers("a/x") && chosen.keeps_whole("a/b") && chosen.excludes("c"));
+    }
 }

@@ -30,8 +30,8 @@ export class Choice {
     return [...this.#rules.values()].reduce((sum, { include, bytes }) => sum + (include ? bytes : -bytes), this.#whole ? total : 0);
   }
 
-  /** A rule is made after those above it, so they are in order. */
-  request(): Pick<AskAccept, "on_demand" | "select"> {
-    return { on_demand: !this.#whole, select: [...this.#rules].map(([path, { include }]) => ({ path, include })) };
+  /** A rule is made after those above it, so they are in order. A merge must not send the files in unchecked directories. */
+  request(merge = false): Pick<AskAccept, "on_demand" | "select"> {
+    return { on_demand: !this.#whole, select: [...this.#rules].map(([path, { include }]) => ({ path, include, on_demand: !merge })) };
   }
 }

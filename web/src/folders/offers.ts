@@ -69,7 +69,7 @@ export class FolderOffers {
     const fields = upgrade ? [] : [directoryField("path", "Directory"), merge, ...(readOnly ? [] : [RECEIVE_ONLY])];
     const choice = new Choice();
     const dialog = formDialog(`Accept ${visible(name, 80)}`, words, fields, "Accept", async (data) => {
-      const place = upgrade ? {} : { path: textIn(data, "path"), merge: data.has("merge"), ...choice.request() };
+      const place = upgrade ? {} : { path: textIn(data, "path"), merge: data.has("merge"), ...choice.request(data.has("merge")) };
       report(await post<AcceptedFolders>("folders/accept", { offer: id, ...place, receive_only: data.has("receive_only") }));
       this.changed();
     }, "accept folder");
