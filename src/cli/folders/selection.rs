@@ -7,8 +7,8 @@ use super::call_and_print;
 use super::matching::{look_up, targets};
 use super::naming::is_missing;
 use crate::api::folders::{
-    AskExclude, AskFolderPath, AskFree, AskSelect, Excluded, FolderListing, Freed, PathMatches,
-    SelectRule,
+    AskExclude, AskFolderPath, AskFree, AskSelect, Excluded, Folder, FolderListing, Freed,
+    PathMatches, SelectRule,
 };
 use crate::api::op;
 use crate::api::shapes::Shaped;
@@ -16,6 +16,7 @@ use crate::cli::args::SomePaths;
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
+use crate::cli::members::prompt;
 use crate::cli::queries::pretty;
 use crate::cli::table::{self, sentence};
 use crate::cli::terminal_style::print;
@@ -111,14 +112,15 @@ pub fn include(client: &Client, args: &SomePaths) -> Result<(), CliError> {
                 expected(client.call(&request))
             }
         }));
-        let before = private_below(client, &paths)?;
-        let results = select(client, SelectRule::Include, &paths)?;
-        if !before.is_empty() {
-            let ended = Vec::from_iter(&before - &private_below(client, &paths)?);
-            if !ended.is_empty() {
-                print_note(&format!("note: no longer excluded or private: {}", first_few(&ended)));
-            }
+        let folders = super::naming::list(client)?;
+
+        let ended = Vec::from_iter(private_below(&folders, &unfreed(&folders, &paths)));
+        if !ended.is_empty() {
+            let warning =
+                format!("this also sends what is excluded or private: {}", first_few(&ended));
+            prompt::warn_unless_unattended(&sentence(&warning), args.json)?;
         }
+        let results = select(client, SelectRule::Include, &paths)?;
         CliError::gravest(paths.iter().zip(sizes).zip(results).map(|((path, size), done)| {
             let done = done?.result;
             print(&if args.json {
@@ -201,15 +203,27 @@ fn verdict(freed: &Freed, kept: u64, what: &str, remedy: &str) -> Result<(), Cli
     Err(CliError::new(Exit::Failed, what, why, remedy))
 }
 
+/// Leaves out the paths whose deepest rule is a free. Including those ends no exclusion.
+fn unfreed(folders: &[Folder], paths: &[String]) -> Vec<String> {
+    let mut is_freed = BTreeMap::new();
+    for one in folders {
+        let others = one.included.iter().chain(&one.excluded).chain(&one.withheld);
+        let rules =
+            one.freed.iter().map(|rule| (rule, true)).chain(others.map(|rule| (rule, false)));
+        is_freed.extend(rules.map(|(rule, freed)| (Path::new(&one.path).join(rule), freed)));
+    }
+    let rule = |path: &String| Path::new(path).ancestors().find_map(|above| is_freed.get(above));
+    paths.iter().filter(|path| rule(path) != Some(&true)).cloned().collect()
+}
+
 /// The excluded and private paths below some others.
-pub fn private_below(client: &Client, paths: &[String]) -> Result<BTreeSet<String>, CliError> {
+pub fn private_below(folders: &[Folder], paths: &[String]) -> BTreeSet<String> {
     let paths = BTreeSet::from_iter(paths.iter().map(Path::new));
-    let folders = super::naming::list(client)?;
     let all = folders.iter().flat_map(|one| {
         one.excluded.iter().chain(&one.withheld).map(|path| Path::new(&one.path).join(path))
     });
     let below = all.filter(|path| path.ancestors().skip(1).any(|above| paths.contains(above)));
-    Ok(below.map(|path| path.display().to_string()).collect())
+    below.map(|path| path.display().to_string()).collect()
 }
 
 /// What an included path brings, as the end of a sentence.

@@ -170,3 +170,20 @@ fn invite_prints_the_command_to_paste_and_a_qr_code_only_on_request() {
     assert!(on_terminal(&home, "kith invite --qr", "").stdout.contains('▄'));
     assert!(home.ok(&["invite"]).starts_with("kithjoin"));
 }
+
+#[test]
+#[ignore = "full: slow"]
+fn an_include_asks_before_it_ends_an_exclusion_that_was_not_named() {
+    let desk = Home::first("desk");
+    desk.write("notes/a/key", "secret");
+    desk.ok(&["folder", "add", "notes"]);
+    desk.ok(&["folder", "exclude", "notes/a/key"]);
+    for (answer, code) in [("n\n", 1), ("y\n", 0)] {
+        let asked = on_terminal(&desk, "kith folder include notes/a", answer);
+        assert!(asked.code == Some(code) && asked.stdout.contains("a/key"), "{asked:?}");
+    }
+    desk.ok(&["folder", "exclude", "notes/a/key"]);
+    desk.ok(&["folder", "free", "notes/a"]);
+    let undone = desk.run(&["folder", "include", "notes/a"]);
+    assert!(undone.code == Some(0) && !undone.stderr.contains("a/key"), "{undone:?}");
+}
