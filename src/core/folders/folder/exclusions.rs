@@ -3,11 +3,13 @@
 //! This device has no rows for excluded files, but a deletion names the content that it deletes.
 //! If that content appears in a new directory, the directory is not fetched until the members have
 //! sent their entries again. If nothing is left at the excluded path, the new one is excluded, too.
+//! While no member is connected, the log of a replica shows that.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::FolderView;
+use super::replicas::Replicas;
 use crate::folders::entry::Entry;
 use crate::folders::filter::{PathState, Selection, is_rules_file};
 use crate::folders::index::{FolderPath, above, fnv1a, is_within};
@@ -243,7 +245,7 @@ impl Exclusions {
     }
 
     /// Takes each candidate to its next step, if it is ready for that.
-    pub fn advance(&mut self, folder: &FolderView, now: Time) -> Actions {
+    pub fn advance(&mut self, folder: &FolderView, replicas: &Replicas, now: Time) -> Actions {
         let mut actions = Actions::default();
         let members = || folder.members.values();
         self.candidates.retain(|to, one| {
@@ -255,13 +257,12 @@ impl Exclusions {
                 {
                     Step::Asking
                 }
-                Step::Asking if folder.member_ids().is_empty() => Step::Refuted,
-                Step::Asking
-                    if members().len() == 0
-                        || !members().all(|member| member.has_sent_all(now)) =>
-                {
-                    return true;
-                }
+                Step::Asking if members().len() == 0 => match replicas.is_gone(&one.from, folder) {
+                    Some(true) if !has_files(&one.from, folder) => Step::Excluding,
+                    None if !folder.member_ids().is_empty() => return true,
+                    _ => Step::Refuted,
+                },
+                Step::Asking if !members().all(|member| member.has_sent_all(now)) => return true,
                 Step::Asking if !has_files(&one.from, folder) => Step::Excluding,
                 Step::Asking | Step::Refuted => Step::Refuted,
                 Step::Excluding if waited >= PAUSE => Step::Excluding,

@@ -74,9 +74,8 @@ impl Folder {
         }
     }
 
-    /// A replica offers nothing that is left out, so it cannot show that a path is gone.
     fn may_rename(&self, peer: &Holder) -> bool {
-        peer.member().is_some_and(|id| self.view().may_write(&id))
+        peer.member().is_none_or(|id| self.view().may_write(&id))
     }
 
     /// Notes what an entry means for the selection. Returns whether its path is synced.

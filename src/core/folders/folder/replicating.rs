@@ -40,6 +40,9 @@ impl Folder {
                 self.restores.restart_gathering(turn.now);
             }
             Action::Withdraw(path) => self.withdraw(&path, &replica, turn),
+            Action::Deleted(path, entry) => {
+                self.exclusions.note_ignored(&path, &entry, &view!(self))
+            }
             Action::Look(path) => self.demand(&path, turn),
             Action::Equal(id) => self.copies.has_all(id),
             Action::Read(summary, is_latest) => {

@@ -343,7 +343,7 @@ impl Folder {
 
     /// Lets the selection follow renames.
     pub(super) fn follow_renames(&mut self, turn: &mut Turn) {
-        let mut actions = self.exclusions.advance(&view!(self), turn.now);
+        let mut actions = self.exclusions.advance(&view!(self), &self.replicas, turn.now);
         let is_busy = self.exclusions.is_pending()
             || self.publisher.settling.is_pending()
             || self.replicas.owed() > 0;

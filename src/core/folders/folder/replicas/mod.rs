@@ -36,7 +36,7 @@ use crate::backoff;
 use crate::folders::Holder;
 use crate::folders::contact::{Sighting, Urgency};
 use crate::folders::copies::{SHORT_DIGEST, Summary};
-use crate::folders::entry::Content;
+use crate::folders::entry::{Content, Entry};
 use crate::folders::event::Effect;
 use crate::folders::frame::NamedPart;
 use crate::folders::index::FolderPath;
@@ -69,6 +69,8 @@ pub(super) enum Action {
     Disconnected,
     /// It does not offer the wanted entry of a path any more.
     Withdraw(FolderPath),
+    /// It has the deletion of a path that is left out here.
+    Deleted(FolderPath, Entry),
     /// A file could not be read for an upload.
     Look(FolderPath),
     /// Its log names a member that may change the folder.

@@ -314,11 +314,13 @@ impl Replica {
         mark(&mut comparison.disputed, path, step == Step::Ask);
         mark(&mut comparison.lost, path, step == Step::Lost);
         if folder.conditions.is_some_and(|known| known.filter.selection.is_partial()) {
-            let is_file = || {
-                self.log.ledger.get(path).is_some_and(|slot| slot.stored.entry.kind.has_content())
-            };
-            let why = Untaken::of(folder.state_of(path, false)).filter(|_| is_file());
-            comparison.receipt.note(path, why, folder.index);
+            let why = Untaken::of(folder.state_of(path, false));
+            let stored = why.and_then(|_| self.log.ledger.get(path)).map(|slot| slot.stored);
+            let is_file = stored.as_ref().is_some_and(|one| one.entry.kind.has_content());
+            comparison.receipt.note(path, why.filter(|_| is_file), folder.index);
+            let deleted =
+                stored.filter(|one| one.condition == Condition::Sound && !one.entry.kind.is_live());
+            self.actions.extend(deleted.map(|one| Action::Deleted(path.clone(), one.entry)));
         }
         if !is_behind {
             self.outgoing.forget_skipped(path);

@@ -239,3 +239,27 @@ fn a_free_during_an_exclusion_deletes_nothing_and_both_can_be_undone() {
         world.check_all_have(&files);
     });
 }
+
+#[test]
+#[ignore = "full: slow"]
+fn an_exclusion_follows_a_rename_through_a_replica_but_not_the_move_of_one_file() {
+    for (excluded, from, to, is_rename) in
+        [("d", "d", "z", true), ("d/e", "d", "z", true), ("d", "d/a", "z/a", false)]
+    {
+        play(Setup { replicas: 1, ..members(2) }, move |world| {
+            world.exclude(LAPTOP, excluded);
+            world.wait();
+            world.crash(LAPTOP, 0);
+            world.rename(NAS, from, to);
+            world.wait();
+            world.crash(NAS, 0);
+            world.boot(LAPTOP);
+            world.wait();
+            assert_eq!(world.row(LAPTOP).wanted, 0);
+            world.write(LAPTOP, "z/e/key");
+            world.boot(NAS);
+            world.wait();
+            assert_eq!(world.files(NAS).contains_key("z/e/key"), !is_rename, "{excluded} {from}");
+        });
+    }
+}
