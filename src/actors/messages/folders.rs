@@ -187,7 +187,6 @@ pub struct FolderDone {
     pub name: String,
     /// The folder's directory.
     pub path: PathBuf,
-
     /// Number of confirmed or reverted changes, or of purged versions.
     pub count: u64,
     /// Size of the purged versions.

@@ -127,10 +127,8 @@ fn restore_path(
         return Err(CliError::new(Exit::Failed, what, String::new(), "").in_json(args.json));
     }
     if ask.to.is_some() {
-        let left_out = Vec::from_iter(super::selection::private_below(
-            &super::naming::list(client)?,
-            &[ask.path],
-        ));
+        let folders = super::naming::list(client)?;
+        let left_out = Vec::from_iter(super::selection::private_below(&folders, &[ask.path]));
         if !left_out.is_empty() {
             let names = first_few(&left_out);
             print_note(&format!(

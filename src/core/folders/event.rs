@@ -556,7 +556,8 @@ pub enum Effect {
     },
     /// A stopped folder can run again: finish its interrupted changes and read its index. `Open` follows.
     Reopen(FolderId),
-    /// The folder agrees with its index: trust it again, unless the conditions have changed. `Conditions` follows.
+    /// The folder agrees with its index: trust it again, unless the conditions have changed.
+    /// `Conditions` follows.
     Trust {
         /// The folder.
         folder: FolderId,

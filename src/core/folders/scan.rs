@@ -86,7 +86,8 @@ pub enum Damage {
 /// The conditions under which a folder is scanned. They reach the core before anything that was found under them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Conditions {
-    /// Grows with each change, and whenever the anchors observe something new, even if the rest stays the same.
+    /// Grows with each change, and whenever the anchors observe something new, even if the rest
+    /// stays the same.
     pub epoch: u64,
     /// What is left out.
     pub filter: Arc<Filter>,

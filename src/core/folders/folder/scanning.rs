@@ -27,7 +27,8 @@ use crate::mesh::low_power::PowerMode;
 
 /// How often a stopped folder, or a missing file system, is checked.
 const PROBE_EVERY: Duration = Duration::from_secs(3);
-/// A restore that is noticed while the folder runs may still be under way. The folder stays unverified for this long.
+/// A restore that is noticed while the folder runs may still be under way. The folder stays
+/// unverified for this long.
 const RESTORE_TAKES: Duration = Duration::from_secs(30);
 
 /// A command that waits for a full scan.
