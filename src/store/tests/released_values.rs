@@ -114,7 +114,7 @@ fn the_state_of_a_folder_keeps_its_bytes() {
         json!({
             "root": { "inode": 42, "created_ns": 3 },
             "mounts": { "disk": { "inode": 43, "created_ns": null } },
-            "doubts": { "disk": "Unmounted" },
+            "unverified": { "disk": "Unmounted" },
         }),
     );
     check::<LogEntry>(
