@@ -1,6 +1,7 @@
 //! Finds the paths that a typed one means, also among the files that are not on this disk.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{MAIN_SEPARATOR, MAIN_SEPARATOR_STR, Path};
 
 use actix_web::web;
 use glob::Pattern;
@@ -165,6 +166,16 @@ fn join(directory: &str, name: &str) -> String {
     if directory.is_empty() { name.to_owned() } else { format!("{directory}/{name}") }
 }
 
+/// The absolute text of a path. Unlike a local path, it keeps the names that Windows cannot hold.
+fn as_typed(root: &Path, path: &str) -> String {
+    // A backslash in a name must not become a separator.
+    if path.is_empty() || path.contains('\\') {
+        return portable(&paths::below(root, path));
+    }
+    let below = path.replace('/', MAIN_SEPARATOR_STR);
+    format!("{}{MAIN_SEPARATOR}{below}", portable(root).trim_end_matches(MAIN_SEPARATOR))
+}
+
 /// The names that a typed one means, and whether that is as a pattern.
 fn select<'a>(typed: &str, names: &'a Names) -> (Vec<&'a String>, bool) {
     if let Some((name, _)) = names.get_key_value(typed) {
@@ -188,7 +199,7 @@ impl Tree {
         context: &ApiContext,
         found: &FoundPath,
     ) -> Result<PathMatches, Failure> {
-        let outside = |path: &str| portable(&paths::below(&found.root, path));
+        let outside = |path: &str| as_typed(&found.root, path);
         let mut result = PathMatches {
             path: outside(&found.path),
             folder: Some(portable(&found.root)),
