@@ -51,6 +51,9 @@ class Line:
             ip(host, f"link set {DEVICE} address 02:00:00:00:00:01 arp off addrgenmode none")
             ip(host, f"addr add {ADDRESSES[side]}/24 dev {DEVICE}")
             ip(host, f"link set {DEVICE} up")
+        # Otherwise discovery would find the interface only later, in the middle of a measurement.
+        for host in self.hosts.values():
+            until(lambda: "state UP" in run(host, "ip", "link", "show", DEVICE), 30)
 
     def connect_shaped(self, shape: Shape) -> None:
         program = procs.ROOT / "scripts/bench_pieces/path_end.py"
