@@ -304,6 +304,11 @@ impl Index {
         self.rows.between(start, end).filter(|item| Summary::read(item).on_disk == OnDisk::File)
     }
 
+    /// Whether there is any row from one path up to, but without, another.
+    pub(super) fn has_between(&self, (start, end): (&str, &str)) -> bool {
+        self.rows.between(start, end).next().is_some()
+    }
+
     /// One hash for each bucket. Two members with the same entries have the same hashes.
     pub fn digests(&self) -> &[u64] {
         &self.digests

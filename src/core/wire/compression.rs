@@ -59,7 +59,8 @@ pub fn compress_frame(frame: &Frame, encoded: &[u8]) -> Option<Frame> {
         FolderFrame::Entries { .. }
         | FolderFrame::AskMany { .. }
         | FolderFrame::History { .. }
-        | FolderFrame::Digest { .. },
+        | FolderFrame::Digest { .. }
+        | FolderFrame::Report { .. },
     ) = frame
     else {
         return None;
@@ -84,7 +85,9 @@ pub fn decompress_frame(bytes: u32, data: &[u8]) -> Result<FolderFrame, InvalidC
 #[cfg(test)]
 mod tests {
     use kith_folders::FolderId;
+    use kith_folders::copies::Statement;
     use kith_folders::entry::Entry;
+    use kith_folders::frame::Progress;
     use kith_mesh::seeded_rng::SeededRng;
     use proptest::prelude::*;
 
@@ -126,18 +129,24 @@ mod tests {
     }
 
     #[test]
-    fn entries_are_compressed_and_greetings_are_not() {
+    fn frames_with_paths_are_compressed_and_greetings_are_not() {
         let folder = FolderId([1; 16]);
-        let entry = |n| (Text::first_of(&format!("src/module/file{n}.rs")), Entry::unknown());
-        let entries = List::first_of((0..100).map(entry));
-        let entries = FolderFrame::Entries { folder, number: 1, entries };
-        let frame = Frame::Folders(entries.clone());
-        let Some(Frame::Compressed(CompressedFrame::Folders { bytes, data })) =
-            compress_frame(&frame, &encode(&frame).unwrap())
-        else {
-            panic!("not compressed")
-        };
-        assert_eq!(decompress_frame(bytes, &data), Ok(entries));
+        let paths = || (0..100).map(|n| format!("src/module/file{n}.rs"));
+        let entries = List::first_of(paths().map(|path| (Text::first_of(&path), Entry::unknown())));
+        let gaps = paths().map(|path| (Text::first_of(&path), Text::first_of(&(path + "\0"))));
+        let statement = Box::new(Statement { gaps: List::first_of(gaps), ..Statement::default() });
+        for plain in [
+            FolderFrame::Entries { folder, number: 1, entries },
+            FolderFrame::Report { folder, status: Progress::default(), statement },
+        ] {
+            let frame = Frame::Folders(plain.clone());
+            let Some(Frame::Compressed(CompressedFrame::Folders { bytes, data })) =
+                compress_frame(&frame, &encode(&frame).unwrap())
+            else {
+                panic!("not compressed: {plain:?}")
+            };
+            assert_eq!(decompress_frame(bytes, &data), Ok(plain));
+        }
         let join = FolderFrame::Join { folder, proof: [0; 32], known: true, writer: None };
         assert_eq!(compress_frame(&Frame::Folders(join), &[0; 1_000]), None);
     }

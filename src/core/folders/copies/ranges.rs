@@ -134,6 +134,11 @@ impl PathRanges {
         });
     }
 
+    /// Merges the ranges between which this index has nothing, so that a directory takes one.
+    pub fn merge_neighbours(&mut self, index: &Index) {
+        self.merge_if(|gap| !index.has_between(gap));
+    }
+
     /// Makes it small enough to be sent or saved.
     pub fn fit(&mut self, index: &Index) {
         if self.bytes() > BYTES_MAX {
@@ -226,7 +231,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_acts_like_a_set(steps in prop::collection::vec((0..3, "[ab/]{1,3}", "[ab]{0,2}"), 0..20)) {
+        fn it_acts_like_a_set(steps in prop::collection::vec((0..4, "[ab/]{1,3}", "[ab]{0,2}"), 0..20)) {
             let paths = Vec::from_iter(steps.iter().map(|(_, path, _)| path.clone()));
             let index = index_of(&paths);
             let mut set = PathRanges::default();
@@ -239,6 +244,8 @@ mod tests {
                 } else if *step == 1 {
                     set.remove(path, &index);
                     model.remove(path);
+                } else if *step == 2 {
+                    set.merge_neighbours(&index);
                 } else {
                     set.insert_range((path, end), 0, &index);
                     model.extend(paths.iter().filter(|one| (path..end).contains(one)).cloned());

@@ -138,6 +138,7 @@ pub(in crate::folder) fn statement_for(
     if has_rest {
         wants.offered().for_each(|path| gaps.insert(path, 0, index));
     }
+    gaps.merge_neighbours(index);
     gaps.fit(index);
     let bounds = gaps.bounds().map(|(start, end)| (Text::first_of(start), Text::first_of(end)));
     Statement {

@@ -2,6 +2,7 @@
 
 use kith_folders::copies::{Completeness, CopiesMemo, FolderActivity, Reason};
 use kith_folders::event::{Command, Event};
+use kith_folders::frame::FolderFrame;
 use kith_folders::problem::FolderProblem;
 use kith_folders::replica::status::{ReplicaCommand, ReplicaTrouble};
 use kith_mesh::access::FolderRole;
@@ -411,4 +412,26 @@ fn a_deletion_that_only_a_read_only_copy_has_got_is_undone_by_the_restore() {
     world.take_from_read_only_copies(DESK);
     assert!(world.files(NAS).contains_key("letter"));
     assert_eq!((world.files(DESK), world.row(DESK).copies()), (world.files(NAS), 2));
+}
+
+#[test]
+fn a_report_does_not_name_each_file_of_a_missing_directory() {
+    let changes: [fn(&mut World); 2] =
+        [|world| world.rename(LAPTOP, "bulk", "moved"), |world| world.delete(LAPTOP, "bulk")];
+    let mut most = 0;
+    for change in changes {
+        let mut world = synced(1, members(2));
+        world.write_bulk(LAPTOP);
+        world.wait();
+        world.machines.iter_mut().for_each(|machine| machine.recorded = Some(Vec::new()));
+        change(&mut world);
+        world.wait();
+        for frame in world.machines.iter().flat_map(|machine| machine.recorded.iter().flatten()) {
+            if let FolderFrame::Report { statement, .. } = frame {
+                most = most.max(statement.gaps.len());
+            }
+        }
+        assert_eq!([LAPTOP, DESK].map(|i| world.row(i).copies()), [2, 2]);
+    }
+    assert!((1..=3).contains(&most), "{most} gaps");
 }
