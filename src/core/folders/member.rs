@@ -282,6 +282,11 @@ impl Member {
         self.unprobed = true;
     }
 
+    /// Asks the member for a new report.
+    pub fn probe(&mut self) {
+        self.unprobed = true;
+    }
+
     /// Notes that the member's entry for this path was ignored for lack of rights.
     pub fn refuse(&mut self, path: FolderPath) {
         if self.refused.len() < ENTRIES_MAX {

@@ -250,7 +250,14 @@ impl Folder {
         let Some(member) = self.members.get_mut(peer) else { return };
         let sent_ms = member.clock.convert(statement.summary.heard_ms, turn.unix_ms, turn.now);
         statement.convert_times(sent_ms);
+        let older = self.members.iter().filter(|(_, one)| !one.makes_statements).map(|(id, _)| *id);
+        let settled = Vec::from_iter(older.filter(|id| !self.copies.is_in_doubt(id, turn.unix_ms)));
         let has_dropped = self.copies.stated(*peer, &statement, &view!(self), &mut self.replicas);
+        // A note may take an older member's repeated entries for a change. That member has no
+        // reason to report, so it is asked.
+        for id in settled.iter().filter(|id| self.copies.is_in_doubt(id, turn.unix_ms)) {
+            self.members.get_mut(id).into_iter().for_each(Member::probe);
+        }
         let Some(member) = self.members.get_mut(peer) else { return };
         member.announced = Some(statement.last_entries);
         // It may no longer have what this device has left there.

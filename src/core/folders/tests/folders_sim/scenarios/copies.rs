@@ -435,3 +435,20 @@ fn a_report_does_not_name_each_file_of_a_missing_directory() {
     }
     assert!((1..=3).contains(&most), "{most} gaps");
 }
+
+#[test]
+fn entries_that_an_older_member_repeats_to_another_leave_no_doubt_here() {
+    let mut world = World::new(1, members(3));
+    world.machines[NAS].is_older = true;
+    world.all().for_each(|i| world.boot(i));
+    world.wait();
+    world.write_bulk(LAPTOP);
+    world.write(LAPTOP, "a");
+    world.wait();
+    world.exclude(DESK, "bulk");
+    world.run_for(10 * SECOND);
+    world.free(DESK, "a");
+    world.run_for(10 * SECOND);
+    let row = world.row(LAPTOP);
+    assert_eq!((row.pending(&[]), row.copies(), world.row(DESK).copies()), (vec![], 2, 2));
+}
