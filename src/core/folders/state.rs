@@ -183,6 +183,7 @@ pub struct PendingRename {
     pub(super) from: String,
     pub(super) to: String,
     pub(super) state: PathState,
-    /// For an include, how many of its files were moved, and when the first one was.
+    /// For an include, how many of its files were moved, and when the first one was. For any other
+    /// rule, the first number is 1 if only contents suggest the rename.
     pub(super) moved: (usize, u64),
 }

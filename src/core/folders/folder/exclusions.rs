@@ -4,6 +4,9 @@
 //! If that content appears in a new directory, the directory is not fetched until the members have
 //! sent their entries again. If nothing is left at the excluded path, the new one is excluded, too.
 //! While no member is connected, the log of a replica shows that.
+//!
+//! Unrelated directories share files, such as a licence. So only the best match counts, and it must
+//! have at least half of the deleted files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,8 +21,12 @@ use crate::index::{FolderPath, above, fnv1a, is_within};
 use crate::member::Member;
 use crate::state::{FolderState, PendingRename};
 
-/// Maximum number of remembered deletions. Any one of a directory is enough.
+/// Maximum number of remembered deletions. A sample of a directory is enough.
 const DELETIONS_MAX: usize = 16_384;
+/// Maximum number of those with one content that are compared with a new file.
+const TWINS_MAX: usize = 256;
+/// Maximum number of moves that count for a candidate. Each may count for many rules.
+const MOVES_MAX: usize = 256;
 /// Maximum number of renames that are being checked, and of paths that were once excluded.
 pub(super) const PATHS_MAX: usize = 4_096;
 /// How long members may take to publish the rest of a rename.
@@ -30,23 +37,56 @@ pub(super) const PAUSE: Duration = Duration::from_secs(2);
 /// A path that an exclusion may have been renamed to.
 #[derive(Debug)]
 struct Candidate {
-    /// The excluded path or a directory above it, which must turn out to be gone.
-    from: FolderPath,
+    /// The excluded path.
+    rule: FolderPath,
     state: PathState,
+    /// Whether only the contents of excluded files suggest it, and no move of a synced one.
+    is_by_content: bool,
+    /// Hashes of the new paths of the files that suggest it.
+    matches: BTreeSet<u64>,
     step: Step,
     since: Time,
 }
 
 impl Candidate {
-    /// The new name of `from`, which is at or above the candidate's path.
-    fn directory<'a>(&self, to: &'a str, folder: &FolderView) -> &'a str {
-        let Some(all) = selection(folder) else { return to };
-        let has_rule = |new: &&str| {
-            let old = format!("{}{}", self.from, &to[new.len()..]);
-            all.rule(&old).0 == old
-        };
-        above(to).find(has_rule).unwrap_or(to)
+    fn new(rule: &str, state: PathState, is_by_content: bool, now: Time) -> Candidate {
+        let (rule, matches) = (rule.into(), BTreeSet::new());
+        Candidate { rule, state, is_by_content, matches, step: Step::Settling, since: now }
     }
+
+    /// Candidates compete if this is equal. An excluded path and its parent may move apart.
+    fn contest(&self, from: &FolderPath) -> (FolderPath, bool) {
+        (self.rule.clone(), self.rule == *from)
+    }
+
+    /// The number of matching files, and then of the last names that both paths share.
+    fn score(&self, to: &str) -> (usize, usize) {
+        let names = self.rule.rsplit('/').zip(to.rsplit('/'));
+        (self.matches.len(), names.take_while(|(old, new)| old == new).count())
+    }
+}
+
+/// The new name of `from`, which is at or above the path of a candidate.
+fn new_name<'a>(from: &str, to: &'a str, folder: &FolderView) -> &'a str {
+    let Some(all) = selection(folder) else { return to };
+    let has_rule = |new: &&str| {
+        let old = format!("{from}{}", &to[new.len()..]);
+        all.rule(&old).0 == old
+    };
+    above(to).find(has_rule).unwrap_or(to)
+}
+
+/// The times of deletions, by the fingerprints of their contents and their paths.
+type Deletions = BTreeMap<(u64, FolderPath), u64>;
+
+/// The number of different files that were the last to be deleted at or below a path.
+fn count_last_deleted(deleted: &Deletions, from: &str) -> usize {
+    let within = || deleted.iter().filter(|((_, path), _)| is_within(path, from));
+    let last_ms = within().map(|(_, ms)| *ms).max().unwrap_or_default();
+    let last = within().filter(|(_, ms)| Duration::from_millis(last_ms - **ms) < PUBLISHED_WITHIN);
+    let (contents, paths): (BTreeSet<u64>, BTreeSet<&str>) =
+        last.map(|((content, path), _)| (*content, &**path)).unzip();
+    contents.len().min(paths.len())
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,10 +111,11 @@ pub(super) struct Actions {
 /// The renames that may concern excluded paths.
 #[derive(Debug, Default)]
 pub(super) struct Exclusions {
-    /// Deleted paths that are excluded, by the fingerprints of their contents.
-    deleted: BTreeSet<(u64, FolderPath)>,
-    candidates: BTreeMap<FolderPath, Candidate>,
-    /// Pairs of an old and a new path that were no rename.
+    /// The deletions of excluded paths.
+    deleted: Deletions,
+    /// By the new path, and the excluded path or a directory above it that must turn out to be gone.
+    candidates: BTreeMap<(FolderPath, FolderPath), Candidate>,
+    /// The keys of candidates that were no rename.
     refuted: BTreeSet<(FolderPath, FolderPath)>,
     /// If such a path is synced, the user has included it.
     once_excluded: BTreeSet<u64>,
@@ -124,8 +165,12 @@ impl Exclusions {
     /// Takes its share of a saved state.
     pub fn take_from(state: &mut FolderState, now: Time) -> Exclusions {
         let pending = state.pending_renames.extract_if(.., |one| one.state != PathState::Kept);
-        let candidates = pending.map(|PendingRename { from, to, state, .. }| {
-            (to.into(), Candidate { from: from.into(), state, step: Step::Settling, since: now })
+        let candidates = pending.map(|PendingRename { from, to, state, moved: (flag, _) }| {
+            // Moves are not seen again, so their candidates have no rivals after a restart.
+            let is_by_content = flag > 0;
+            let rule = if is_by_content { &from } else { &to };
+            let candidate = Candidate::new(rule, state, is_by_content, now);
+            ((to.into(), from.into()), candidate)
         });
         Exclusions {
             candidates: candidates.collect(),
@@ -136,18 +181,20 @@ impl Exclusions {
 
     pub fn save_to(&self, state: &mut FolderState) {
         state.renames.once_excluded = self.once_excluded.clone();
-        state.pending_renames.extend(self.candidates.iter().map(|(to, one)| PendingRename {
-            from: one.from.to_string(),
-            to: to.to_string(),
-            state: one.state,
-            moved: (0, 0),
+        state.pending_renames.extend(self.candidates.iter().map(|((to, from), one)| {
+            PendingRename {
+                from: from.to_string(),
+                to: to.to_string(),
+                state: one.state,
+                moved: (one.is_by_content.into(), 0),
+            }
         }));
     }
 
     /// The filter has changed. Returns whether the state must be saved.
     pub fn follow_filter(&mut self, folder: &FolderView) -> bool {
         let was_pending = self.is_pending();
-        self.candidates.retain(|path, one| syncs_more_than(one.state, path, folder));
+        self.candidates.retain(|(path, _), one| syncs_more_than(one.state, path, folder));
         let before = self.once_excluded.len();
         if before > PATHS_MAX {
             self.once_excluded.clear();
@@ -165,14 +212,15 @@ impl Exclusions {
         }
         // A member may be behind with the rename.
         if entry.kind.has_content()
-            && !self.deleted.contains(&(entry.kind.fingerprint(), path.into()))
+            && !self.deleted.contains_key(&(entry.kind.fingerprint(), path.into()))
         {
-            let asking = self.candidates.values_mut().filter(|one| one.step == Step::Asking);
+            let asking = self.candidates.iter_mut().filter(|(_, one)| one.step == Step::Asking);
             asking
-                .filter(|one| is_within(path, &one.from))
-                .for_each(|one| one.step = Step::Refuted);
+                .filter(|((_, from), _)| is_within(path, from))
+                .for_each(|(_, one)| one.step = Step::Refuted);
         } else if !entry.kind.is_live() {
-            self.deleted.extend(entry.version.fingerprints().map(|content| (content, path.into())));
+            let contents = entry.version.fingerprints();
+            self.deleted.extend(contents.map(|one| ((one, path.into()), entry.version.latest())));
             // Fingerprints are random, so an even sample stays.
             while self.deleted.len() > DELETIONS_MAX {
                 self.deleted.pop_last();
@@ -188,72 +236,86 @@ impl Exclusions {
         folder: &FolderView,
         now: Time,
     ) -> bool {
-        let Some(all) = selection(folder).filter(|_| entry.kind.bytes() > 0) else { return false };
+        let Some(all) = selection(folder).filter(|_| entry.kind.has_content()) else {
+            return false;
+        };
         let content = entry.kind.fingerprint();
-        let mut same = self
-            .deleted
-            .range((content, FolderPath::default())..)
-            .take_while(|(one, _)| *one == content);
-        let pair = same.find_map(|(_, old)| {
-            let (from, state) = rule_of(all, old)?;
-            Some((from.to_owned(), state, renamed(from, old, path)?))
-        });
-        pair.is_some_and(|(from, state, to)| self.propose((&from, state), to, folder, now))
+        let same = self.deleted.range((content, FolderPath::default())..).map(|(key, _)| key);
+        let same = same.take_while(|(one, _)| *one == content).take(TWINS_MAX);
+        let before = self.candidates.len();
+        for old in Vec::from_iter(same.map(|(_, old)| old.clone())) {
+            if let Some((rule, state)) = rule_of(all, &old)
+                && let Some(to) = renamed(rule, &old, path)
+                // Empty files and links are too common to suggest anything by themselves.
+                && (entry.kind.bytes() > 0 || self.holds(to))
+            {
+                self.propose((rule, to), Candidate::new(rule, state, true, now), path, folder);
+            }
+        }
+        self.candidates.len() > before
     }
 
     /// Notes that a file was moved. The directory above an exclusion may have been, although
     /// no member has the excluded files. Returns whether there is a new candidate.
     pub fn note_move(&mut self, from: &str, to: &str, folder: &FolderView, now: Time) -> bool {
         let Some(all) = selection(folder) else { return false };
-        let mut is_new = rule_of(all, from).is_some_and(|rule| {
-            renamed(rule.0, from, to).is_some_and(|new| self.propose(rule, new, folder, now))
-        });
+        let before = self.candidates.len();
+        if let Some((rule, state)) = rule_of(all, from)
+            && let Some(new) = renamed(rule, from, to)
+        {
+            self.propose((rule, new), Candidate::new(rule, state, false, now), to, folder);
+        }
         let pairs = above(from).map_while(|old| Some((old, renamed(old, from, to)?)));
         if let Some((old, new)) = pairs.last() {
-            for (path, state) in rules_below(all, old) {
-                is_new |= self.propose(
-                    (old, state),
-                    &format!("{new}{}", &path[old.len()..]),
-                    folder,
-                    now,
-                );
+            for (rule, state) in rules_below(all, old) {
+                let new = format!("{new}{}", &rule[old.len()..]);
+                self.propose((old, &new), Candidate::new(rule, state, false, now), to, folder);
             }
         }
-        is_new
+        self.candidates.len() > before
     }
 
+    /// Counts a file that suggests a rename.
     fn propose(
         &mut self,
-        (from, state): (&str, PathState),
-        to: &str,
+        (from, to): (&str, &str),
+        new: Candidate,
+        file: &str,
         folder: &FolderView,
-        now: Time,
-    ) -> bool {
-        let is_new = self.candidates.len() < PATHS_MAX
-            && !self.holds(to)
-            && !self.once_excluded.contains(&fnv1a(to.bytes()))
-            && !self.refuted.contains(&(from.into(), to.into()))
-            && syncs_more_than(state, to, folder)
-            && !has_files(to, folder);
-        if is_new {
-            self.candidates.insert(
-                to.into(),
-                Candidate { from: from.into(), state, step: Step::Settling, since: now },
-            );
+    ) {
+        let key: (FolderPath, FolderPath) = (to.into(), from.into());
+        if self.candidates.contains_key(&key)
+            || self.candidates.len() < PATHS_MAX
+                && !self.once_excluded.contains(&fnv1a(to.bytes()))
+                && !self.refuted.contains(&key)
+                && syncs_more_than(new.state, to, folder)
+                && !has_files(to, folder)
+        {
+            let is_by_content = new.is_by_content;
+            let candidate = self.candidates.entry(key).or_insert(new);
+            candidate.is_by_content &= is_by_content;
+            if candidate.matches.len() < if is_by_content { DELETIONS_MAX } else { MOVES_MAX } {
+                candidate.matches.insert(fnv1a(file.bytes()));
+            }
         }
-        is_new
+    }
+
+    /// The candidates at and above a path.
+    fn covering<'a>(&'a self, path: &'a str) -> impl Iterator<Item = &'a Candidate> {
+        above(path).chain([path]).flat_map(move |level| {
+            let later = self.candidates.range((level.into(), FolderPath::default())..);
+            later.take_while(move |((to, _), _)| **to == *level).map(|(_, one)| one)
+        })
     }
 
     /// Whether a path must not be fetched for now.
     pub fn holds(&self, path: &str) -> bool {
-        self.is_pending()
-            && above(path).chain([path]).any(|path| self.candidates.contains_key(path))
+        self.is_pending() && self.covering(path).next().is_some()
     }
 
     /// Whether a path must not be published for now, either.
     pub fn may_exclude(&self, path: &str) -> bool {
-        let mut candidates = above(path).chain([path]).filter_map(|path| self.candidates.get(path));
-        self.is_pending() && candidates.any(|one| one.state == PathState::Excluded)
+        self.is_pending() && self.covering(path).any(|one| one.state == PathState::Excluded)
     }
 
     pub fn is_pending(&self) -> bool {
@@ -264,9 +326,23 @@ impl Exclusions {
     pub fn advance(&mut self, folder: &FolderView, replicas: &Replicas, now: Time) -> Actions {
         let mut actions = Actions::default();
         let members = || folder.members.values();
-        self.candidates.retain(|to, one| {
+        // The best score in each contest, and whether a rival is not ready to be judged.
+        let mut contests = BTreeMap::<_, ((usize, usize), bool)>::new();
+        for ((to, from), one) in &self.candidates {
+            let (best, is_open) = contests.entry(one.contest(from)).or_default();
+            *best = one.score(to).max(*best);
+            *is_open |= one.step == Step::Settling;
+        }
+        self.candidates.retain(|(to, from), one| {
             let waited = now.since(one.since);
-            let directory = || one.directory(to, folder);
+            let directory = || new_name(from, to, folder);
+            let (best, is_open) = contests[&one.contest(from)];
+            let has_half = || {
+                !one.is_by_content
+                    || 2 * one.matches.len() >= count_last_deleted(&self.deleted, from)
+                    || members().len() == 0 && replicas.is_arriving(directory(), folder)
+            };
+            let is_renamed = || !has_files(from, folder) && has_half();
             let next = match one.step {
                 Step::Settling
                     if waited >= PUBLISHED_WITHIN
@@ -274,27 +350,32 @@ impl Exclusions {
                 {
                     Step::Asking
                 }
+                Step::Asking if is_open => return true,
                 Step::Asking if members().len() == 0 => {
-                    match replicas.is_gone(&one.from, directory(), folder) {
-                        Some(true) if !has_files(&one.from, folder) => Step::Excluding,
+                    match replicas.is_gone(from, directory(), folder) {
+                        Some(true) if is_renamed() => Step::Excluding,
                         None if !folder.member_ids().is_empty() => return true,
                         _ => Step::Refuted,
                     }
                 }
                 Step::Asking if !members().all(|member| member.has_sent_all(now)) => return true,
-                Step::Asking if !has_files(&one.from, folder) => Step::Excluding,
+                Step::Asking if is_renamed() => Step::Excluding,
                 Step::Asking | Step::Refuted => Step::Refuted,
                 Step::Excluding if waited >= PAUSE => Step::Excluding,
                 Step::Waiting
                     if !replicas.is_arriving(directory(), folder)
-                        || replicas.is_gone(&one.from, directory(), folder) == Some(true)
+                        || replicas.is_gone(from, directory(), folder) == Some(true)
                             && members().len() == 0
-                            && !has_files(&one.from, folder) =>
+                            && !has_files(from, folder) =>
                 {
                     Step::Settling
                 }
                 Step::Settling | Step::Waiting | Step::Excluding => return true,
             };
+            // A better match is judged first.
+            if next == Step::Excluding && one.step == Step::Asking && one.score(to) < best {
+                return true;
+            }
             if next == Step::Refuted && replicas.is_arriving(directory(), folder) {
                 one.step = Step::Waiting;
                 return true;
@@ -311,11 +392,24 @@ impl Exclusions {
                 if self.refuted.len() >= PATHS_MAX {
                     self.refuted.clear();
                 }
-                self.refuted.insert((one.from.clone(), to.clone()));
+                self.refuted.insert((to.clone(), from.clone()));
             }
             next != Step::Refuted
         });
+        self.refute_losers();
         actions
+    }
+
+    /// Refutes the rivals of the confirmed candidates, unless they match equally well.
+    fn refute_losers(&mut self) {
+        let winners = self.candidates.iter().filter(|(_, one)| one.step == Step::Excluding);
+        let winners = winners.map(|((to, from), one)| (one.contest(from), one.score(to)));
+        let winners = BTreeMap::from_iter(winners);
+        for ((to, from), one) in &mut self.candidates {
+            if one.step == Step::Asking && winners.get(&one.contest(from)) > Some(&one.score(to)) {
+                one.step = Step::Refuted;
+            }
+        }
     }
 
     pub fn next_wake(&self, now: Time) -> Option<Time> {

@@ -28,6 +28,23 @@ impl World {
         self.include(LAPTOP, path);
         self.wait();
     }
+
+    /// Three projects in `p`, each with so many files of its own and the same `doc/licence`.
+    fn write_projects(&mut self, files: usize) {
+        let licence = self.write(NAS, "p/0/doc/licence");
+        for project in 0..3 {
+            self.save_file(NAS, &format!("p/{project}/doc/licence"), licence.clone());
+            (0..files).for_each(|file| _ = self.write(NAS, &format!("p/{project}/{file}")));
+        }
+        self.wait();
+    }
+
+    /// The files below a directory that the laptop lacks.
+    fn left_out(&self, directory: &str) -> Vec<String> {
+        let here = self.files(LAPTOP);
+        let is_left_out = |path: &String| path.starts_with(directory) && !here.contains_key(path);
+        self.names(NAS).into_iter().filter(is_left_out).collect()
+    }
 }
 
 #[test]
@@ -155,6 +172,85 @@ fn a_rename_neither_downloads_a_freed_directory_nor_ends_an_exclusion() {
 }
 
 #[test]
+#[ignore = "full: slow"]
+fn a_rule_does_not_spread_to_renamed_neighbours_that_share_a_file() {
+    for (rule, files) in [("1", 3), ("1", 1), ("1", 0), ("1/doc", 3), ("1/doc/licence", 3)] {
+        for (is_freed, is_off) in [(false, false), (false, true), (true, false)] {
+            play(members(2), move |world| {
+                world.write_projects(files);
+                match is_freed {
+                    true => _ = world.free(LAPTOP, &format!("p/{rule}")),
+                    false => world.exclude(LAPTOP, &format!("p/{rule}")),
+                }
+                world.wait();
+                if is_off {
+                    world.crash(LAPTOP, 0);
+                }
+                world.rename(NAS, "p", "q");
+                if is_off {
+                    world.wait();
+                    world.boot(LAPTOP);
+                }
+                world.wait();
+                world.write(NAS, "q/0/doc/new");
+                world.wait();
+                let mut expected = world.names(NAS);
+                expected.retain(|path| path.starts_with(&format!("q/{rule}")));
+                // A freed copy of a kept file may pass for the kept one.
+                expected.retain(|path| {
+                    !is_freed
+                        || !world.files(LAPTOP).contains_key(path)
+                        || !path.ends_with("licence")
+                });
+                assert_eq!(world.left_out("q/"), expected, "{rule} {files} {is_freed} {is_off}");
+            });
+        }
+    }
+}
+
+#[test]
+fn a_new_directory_that_shares_a_file_with_a_deleted_exclusion_arrives() {
+    for restarts in [false, true] {
+        let mut world = synced(1, members(2));
+        world.write_projects(3);
+        world.exclude(LAPTOP, "p/1");
+        world.wait();
+        world.delete(NAS, "p/1");
+        world.wait();
+        let licence = world.files(NAS)["p/0/doc/licence"].clone();
+        world.save_file(NAS, "new/doc/licence", licence);
+        world.write(NAS, "new/work");
+        if restarts {
+            while world.row(LAPTOP).wanted == 0 {
+                world.run_for(SECOND / 10);
+            }
+            world.restart(LAPTOP);
+        }
+        world.wait();
+        assert_eq!(world.left_out("new/"), [""; 0], "{restarts}");
+    }
+}
+
+#[test]
+fn an_exclusion_follows_a_rename_after_earlier_deletions_and_some_edits() {
+    let mut world = synced(1, members(2));
+    world.exclude(LAPTOP, "d");
+    for file in 0..8 {
+        world.write(NAS, &format!("d/old/{file}"));
+    }
+    world.wait();
+    world.delete(NAS, "d/old");
+    world.run_for(120 * SECOND);
+    world.crash(LAPTOP, 0);
+    world.rename(NAS, "d", "z");
+    world.wait();
+    world.write(NAS, "z/a");
+    world.boot(LAPTOP);
+    world.wait();
+    assert_eq!(world.left_out("z/"), ["z/a", "z/e/a"]);
+}
+
+#[test]
 fn why_follows_a_file_from_its_save_to_its_deletion() {
     play(members(2), |world| {
         world.crash(NAS, 0);
@@ -262,6 +358,29 @@ fn an_exclusion_follows_a_rename_through_a_replica_but_not_the_move_of_one_file(
             world.boot(NAS);
             world.wait();
             assert_eq!(world.files(NAS).contains_key("z/e/key"), !is_rename, "{excluded} {from}");
+        });
+    }
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn only_the_best_match_is_excluded_through_a_replica_also_across_a_restart() {
+    for restart_after in [0, 1, 3, 20] {
+        play(Setup { replicas: 1, ..members(2) }, move |world| {
+            world.write_projects(3);
+            world.exclude(LAPTOP, "p/1");
+            world.wait();
+            world.crash(LAPTOP, 0);
+            world.rename(NAS, "p/0", "first");
+            world.rename(NAS, "p/1", "second");
+            world.wait();
+            world.crash(NAS, 0);
+            world.boot(LAPTOP);
+            world.run_for(restart_after * SECOND);
+            world.restart(LAPTOP);
+            world.wait();
+            let counts = ["first/", "second/"].map(|path| world.left_out(path).len());
+            assert_eq!(counts, [0, 4], "{restart_after}");
         });
     }
 }
