@@ -10,11 +10,11 @@ use crate::folders::sharing::assert_refused;
 #[track_caller]
 fn assert_why(machine: &Machine, path: &str, reason: &str, text: &str) {
     let path = format!("notes/{path}");
-    wait_until(&format!("{path} is {reason}"), || {
+    // Another change may be announced between the two answers.
+    wait_until(&format!("{path} is {reason}, and the text says {text:?}"), || {
         machine.folder_json(&["why", &path])["reason"] == reason
+            && machine.folder(&["why", &path]).contains(text)
     });
-    let said = machine.folder(&["why", &path]);
-    assert!(said.contains(text), "{said}");
 }
 
 #[test]
