@@ -113,7 +113,8 @@ pub(super) struct Actions {
 pub(super) struct Exclusions {
     /// The deletions of excluded paths.
     deleted: Deletions,
-    /// By the new path, and the excluded path or a directory above it that must turn out to be gone.
+    /// By their new paths, and the old ones that must turn out to be gone. An old path is the
+    /// excluded one, or a directory above it.
     candidates: BTreeMap<(FolderPath, FolderPath), Candidate>,
     /// The keys of candidates that were no rename.
     refuted: BTreeSet<(FolderPath, FolderPath)>,
