@@ -36,12 +36,21 @@ mod tests {
         }
     }
 
+    /// Runs in a process of its own, because the children of other tests send SIGCHLD, which can
+    /// wake any thread.
     #[cfg(target_os = "linux")]
     #[tokio::test]
     async fn a_sleep_wakes_its_thread_once() {
-        let metrics = tokio::runtime::Handle::current().metrics();
-        sleep(Duration::from_millis(160)).await;
-        assert!(metrics.worker_park_count(0) <= 1);
+        if std::env::var_os("IS_ALONE").is_some() {
+            sleep(Duration::from_millis(160)).await;
+            let parks = tokio::runtime::Handle::current().metrics().worker_park_count(0);
+            assert!(parks <= 1, "{parks} wake-ups");
+            return;
+        }
+        let mut alone = std::process::Command::new(std::env::current_exe().unwrap());
+        let output = alone.arg("a_sleep_wakes_its_thread_once").env("IS_ALONE", "1").output();
+        let report = String::from_utf8(output.unwrap().stdout).unwrap();
+        assert!(report.contains("ok. 1 passed"), "{report}");
     }
 
     #[test]
