@@ -19,6 +19,8 @@ pub type FolderPath = Arc<str>;
 
 /// Number of buckets of an index. When two members compare their indexes, they send all entries of buckets that differ.
 pub const BUCKETS: usize = 1_024;
+/// Room for a usual encoded row, so that its buffer need not grow.
+const ROW_BYTES: usize = 128;
 
 /// Identifies a state of a file on this disk. Each change of the file gives it another stamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -216,7 +218,8 @@ impl Index {
 
     /// Adds the row of a path, or replaces it.
     pub fn set(&mut self, path: FolderPath, row: Row) {
-        let value = postcard::to_extend(&(Summary::of(&path, &row), &row), Vec::with_capacity(128));
+        let value =
+            postcard::to_extend(&(Summary::of(&path, &row), &row), Vec::with_capacity(ROW_BYTES));
         if let Some(old) = self.rows.insert(&path, &value.expect("plain data always encodes")) {
             self.uncount(&path, &decode(&old));
         }
@@ -408,7 +411,8 @@ pub(super) fn digest_of(path: &str, entry: &Entry) -> u64 {
     if entry.version.authors() == 0 {
         return 0;
     }
-    let bytes = postcard::to_stdvec(&(path, entry)).expect("plain data always encodes");
+    let bytes = postcard::to_extend(&(path, entry), Vec::with_capacity(path.len() + ROW_BYTES));
+    let bytes = bytes.expect("plain data always encodes");
     u64::from_be_bytes(*Sha256::digest(bytes).first_chunk().expect("32 bytes"))
 }
 

@@ -81,6 +81,7 @@ struct Items<'a> {
 
 impl<'a> Items<'a> {
     /// The lengths of the next item's parts. Nearly always, each takes one byte.
+    #[inline]
     fn lengths(&mut self) -> [usize; 3] {
         match self.block[self.at..] {
             [a, b, c, ..] if a | b | c < 0x80 => {
@@ -91,6 +92,7 @@ impl<'a> Items<'a> {
         }
     }
 
+    #[cold]
     fn length(&mut self) -> usize {
         let (mut length, mut shift) = (0, 0);
         loop {
