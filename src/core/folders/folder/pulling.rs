@@ -522,8 +522,8 @@ impl Folder {
             if let Some(directory) = directory.filter(|_| !row.kind().is_live()) {
                 self.upkeep.emptied(directory, turn.now);
             }
-            if moved_from.is_some() && self.puller.wants.len() == 1 {
-                self.upkeep.prune_now(turn.now);
+            if moved_from.is_some() {
+                self.upkeep.moved();
             }
             if old.has_content() {
                 self.upkeep.tidy_soon(turn.now);

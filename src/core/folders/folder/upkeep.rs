@@ -39,6 +39,8 @@ pub(crate) struct Upkeep {
     /// Those among them that the folder must scan.
     pub unscanned: Vec<FolderPath>,
     prune_at: Option<Time>,
+    /// Whether a file has moved in the change that is arriving.
+    has_moved: bool,
     tidy_at: Time,
     tidy_wait: Duration,
     tidy_all_at: Time,
@@ -60,6 +62,7 @@ impl Upkeep {
             shared: BTreeSet::new(),
             unscanned: Vec::new(),
             prune_at: None,
+            has_moved: false,
             tidy_at: now,
             tidy_wait: TIDY_AFTER,
             tidy_all_at: now,
@@ -103,9 +106,9 @@ impl Upkeep {
         }
     }
 
-    /// Ends the wait of the emptied directories, because their files have reached their new paths.
-    pub fn prune_now(&mut self, now: Time) {
-        self.prune_at = self.prune_at.and(Some(now));
+    /// A file has reached its new path. The emptied directories then wait only for the rest of the change.
+    pub fn moved(&mut self) {
+        self.has_moved = true;
     }
 
     pub fn is_pruning(&self) -> bool {
@@ -134,6 +137,10 @@ impl Upkeep {
             let spared = std::mem::take(&mut self.spared);
             for path in spared.iter().filter(|path| !folder.index.has_below(path)) {
                 self.emptied(path, turn.now);
+            }
+            if self.has_moved && !folder.members.values().any(|member| member.is_midway) {
+                self.has_moved = false;
+                self.prune_at = self.prune_at.and(Some(turn.now));
             }
         }
         if self.pruning.is_empty() && self.prune_at.take_if(|at| *at <= turn.now).is_some() {

@@ -1,10 +1,12 @@
 //! Nothing stays stuck, and "up to date" is true.
 
+use kith_base::wire::bounded::Text;
+use kith_folders::entry::Kind;
 use kith_folders::status::{MemberStatus, PATHS_SHOWN, Presence};
 
 use super::{members, play, synced};
 use crate::accidents::Accident;
-use crate::world::{Operation, Setup, World, id_of};
+use crate::world::{Operation, SECOND, Setup, World, id_of};
 
 fn member(world: &World, at: usize, other: usize) -> MemberStatus {
     let mut members = world.row(at).members.into_iter();
@@ -110,6 +112,27 @@ fn a_renamed_file_keeps_its_old_version_until_its_last_edit_has_arrived() {
 }
 
 #[test]
+fn a_renamed_directory_goes_with_its_last_file_even_if_that_is_not_moved() {
+    // A link is deleted and created anew, after the moves.
+    play(members(2), |world| {
+        world.write(0, "old/file");
+        world.save_file(0, "old/link", Kind::Link { target: Text::first_of("file") });
+        world.wait();
+        world.rename(0, "old", "new");
+        let has = |world: &World, path| world.machines[1].store.tree.kind(path).is_some();
+        let is_moved = |world: &World| has(world, "new/link") && !has(world, "old/link");
+        for _ in 0..60_000 {
+            if !is_moved(world) {
+                world.run_for(SECOND / 1_000);
+            }
+        }
+        assert!(is_moved(world) && has(world, "new/file"));
+        world.run_for(SECOND / 10);
+        assert!(!has(world, "old"));
+    });
+}
+
+#[test]
 #[ignore = "full: slow"]
 fn a_full_disk_stays_one_problem_between_retries_and_links() {
     use kith_folders::problem::FolderProblem;
@@ -119,7 +142,7 @@ fn a_full_disk_stays_one_problem_between_retries_and_links() {
         world.write_bulk(0);
         world.wait();
         for _ in 0..3_000 {
-            world.run_for(crate::world::SECOND / 20);
+            world.run_for(SECOND / 20);
             let problems = world.row(1).problems(None);
             assert!(matches!(problems[..], [FolderProblem::DiskFull(..)]), "{problems:?}");
         }
