@@ -17,7 +17,7 @@ use super::filter::PathState;
 use super::frame::FolderFrame;
 use super::history::{Cursor, Fate, HistoryPage};
 use super::holder::Holder;
-use super::index::{FolderPath, Index, Row, Stamp};
+use super::index::{FolderPath, Index, Row, Stamp, above};
 use super::key::{FolderId, FolderKey};
 use super::layout::Part;
 use super::problem::FolderProblem;
@@ -649,4 +649,13 @@ pub struct Apply {
     /// that the member did not have then.
     #[serde(skip)]
     pub is_collection: bool,
+}
+
+impl Apply {
+    /// The directory that is left empty if this change deletes the last thing in it.
+    pub(crate) fn may_empty(&self) -> Option<&str> {
+        let directory =
+            if self.old.has_content() { above(&self.path).next() } else { Some(&*self.path) };
+        directory.filter(|_| self.export.is_none() && !self.row.kind().is_live())
+    }
 }

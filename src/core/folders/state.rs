@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::copies::CopiesMemo;
 use super::filter::PathState;
+use super::index::FolderPath;
 use super::removal::RemovalRecord;
 use super::replica::status::ReplicaMemo;
 use super::safety::SafetyMemo;
@@ -65,6 +66,10 @@ pub struct FolderState {
     /// The renames that the selection may have yet to follow. They are saved apart.
     #[serde(skip)]
     pub pending_renames: Vec<PendingRename>,
+    /// The directories that kith's own deletions may have emptied. After a restart, they are removed
+    /// instead of published. They are saved apart, before the deletions are made.
+    #[serde(skip)]
+    pub emptied: BTreeSet<FolderPath>,
 }
 
 /// What is needed to follow renamed directories.

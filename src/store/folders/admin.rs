@@ -192,6 +192,7 @@ impl FolderStore {
             (Item::State, encode(&state)),
             (Item::Safety, encode(&state.safety)),
             (Item::PendingRenames, encode(&state.pending_renames)),
+            (Item::Emptied, encode(&state.emptied)),
             (Item::Guard, encode(&guard)),
             (Item::Privacy, encode(&privacy)),
             (Item::WorkTrees, encode(&BTreeMap::<String, BTreeSet<String>>::new())),

@@ -266,6 +266,7 @@ impl Site {
             items.push((Item::Copies, encode(&state.copies)));
             items.push((Item::Renames, encode(&state.renames)));
             items.push((Item::PendingRenames, encode(&state.pending_renames)));
+            items.push((Item::Emptied, encode(&state.emptied)));
             if !state.removals.is_empty() {
                 items.push((Item::Removals, encode(&state.removals)));
             }

@@ -257,6 +257,7 @@ impl Folder {
             damage: Damages::take_from(&mut state),
             exclusions: Exclusions::take_from(&mut state, now),
             inclusions: Inclusions::take_from(&mut state, now),
+            upkeep: Upkeep::new(&state, now),
             state,
             save_at: first_start.then_some(now),
             saved_at: None,
@@ -268,7 +269,6 @@ impl Folder {
             members: BTreeMap::new(),
 
             restores: Restores::default(),
-            upkeep: Upkeep::new(now),
             replicas: Replicas::default(),
         };
         folder.removals.follow(&folder.rights, &folder.index, now);
@@ -479,6 +479,7 @@ impl Folder {
         let memos = self.replicas.memos(&self.view());
         self.state.replicas.extend(memos);
         self.state.digest = self.index.digest();
+        self.state.emptied = self.upkeep.leftovers().cloned().collect();
         self.save_at = None;
         self.saved_at = Some(turn.now);
         let mut state = Box::new(self.state.clone());
@@ -561,6 +562,9 @@ impl Folder {
     /// Removes what is not needed any more, and makes use of the room.
     fn keep_up(&mut self, turn: &mut Turn) {
         self.upkeep.advance(&self.alerts, &self.contacts, &view!(self), turn);
+        if self.state.emptied.is_empty() != self.upkeep.leftovers().next().is_none() {
+            self.state_changed(turn.now);
+        }
         self.upkeep.unscanned.drain(..).for_each(|path| self.schedule.look(path, turn.now));
         let is_crowded = self.index.tombstones() >= TOMBSTONES_MAX;
         if is_crowded && !self.removals.are_reported() && self.is_confirmed_by_all() {

@@ -14,7 +14,7 @@ use crate::entry::{Content, Entry, Kind, Verdict};
 use crate::event::{Apply, ApplyObstacle, ContentPart, Effect, WriteError};
 use crate::git;
 use crate::holder::Holder;
-use crate::index::{FolderPath, Row, Seen, Stamp, above};
+use crate::index::{FolderPath, Row, Seen, Stamp};
 use crate::layout::Part;
 use crate::member::{Priority, Untaken};
 use crate::requests::Manner;
@@ -495,6 +495,12 @@ impl Folder {
             urgent,
             is_collection: rules::is_collection(&self.view(), path, want),
         });
+        if let Some(directory) = change.may_empty() {
+            self.upkeep.emptying(directory);
+            if !self.state.emptied.contains(directory) {
+                self.save_at = Some(turn.now);
+            }
+        }
         self.puller.wants.set_stage(path, Stage::Applying { change: change.clone(), look: false });
         turn.out.push(Effect::Apply(change));
     }
@@ -513,15 +519,14 @@ impl Folder {
             return;
         };
         let look = *look;
+        if let Some(directory) = change.may_empty() {
+            self.upkeep.emptied(directory, turn.now);
+        }
         let Apply { row, keep, old, export, moved_from, .. } = *change.clone();
         if export.is_some() {
             self.end_restore_of(path, Ok(false), turn);
             self.drop_want(path, turn);
         } else {
-            let directory = if old.has_content() { above(path).next() } else { Some(&**path) };
-            if let Some(directory) = directory.filter(|_| !row.kind().is_live()) {
-                self.upkeep.emptied(directory, turn.now);
-            }
             if moved_from.is_some() {
                 self.upkeep.moved();
             }

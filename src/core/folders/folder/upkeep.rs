@@ -9,6 +9,7 @@ use kith_mesh::{NodeId, Time};
 use super::{Alerts, Contacts, FolderView, Turn};
 use crate::event::{Effect, Tidy};
 use crate::index::{FolderPath, above};
+use crate::state::FolderState;
 use crate::status::HistoryUsage;
 
 /// An emptied directory stays for this long. If a file was only renamed in it, the directory keeps its permissions.
@@ -24,7 +25,9 @@ pub const TOMBSTONES_MAX: usize = 1 << 16;
 
 #[derive(Debug)]
 pub(crate) struct Upkeep {
-    /// Directories that deletions may have emptied, and those that are being removed.
+    /// Directories in which the disk is deleting, those that deletions may have emptied, and those
+    /// that are being removed.
+    emptying: BTreeSet<FolderPath>,
     emptied: BTreeSet<FolderPath>,
     pruning: BTreeSet<FolderPath>,
     /// The directories of the last removal. A scan may still report them.
@@ -51,8 +54,9 @@ pub(crate) struct Upkeep {
 }
 
 impl Upkeep {
-    pub fn new(now: Time) -> Upkeep {
-        Upkeep {
+    pub fn new(state: &FolderState, now: Time) -> Upkeep {
+        let mut upkeep = Upkeep {
+            emptying: BTreeSet::new(),
             emptied: BTreeSet::new(),
             pruning: BTreeSet::new(),
             pruned: BTreeSet::new(),
@@ -69,6 +73,20 @@ impl Upkeep {
             tidying: false,
             limit_reached: false,
             usage: HistoryUsage::default(),
+        };
+        state.emptied.iter().for_each(|path| upkeep.emptied(path, now));
+        upkeep
+    }
+
+    /// What [`FolderState::emptied`] must have.
+    pub fn leftovers(&self) -> impl Iterator<Item = &FolderPath> {
+        [&self.emptying, &self.emptied, &self.pruning, &self.spared].into_iter().flatten()
+    }
+
+    /// The disk is about to delete something at or in this directory.
+    pub fn emptying(&mut self, path: &str) {
+        if !self.emptying.contains(path) {
+            self.emptying.insert(path.into());
         }
     }
 
@@ -134,6 +152,7 @@ impl Upkeep {
         turn: &mut Turn,
     ) {
         if folder.wants.len() == 0 {
+            self.emptying.clear();
             let spared = std::mem::take(&mut self.spared);
             for path in spared.iter().filter(|path| !folder.index.has_below(path)) {
                 self.emptied(path, turn.now);
@@ -156,6 +175,8 @@ impl Upkeep {
     }
 
     fn prune(&mut self, folder: &FolderView, turn: &mut Turn) {
+        let wants = folder.wants;
+        self.emptying.retain(|path| wants.is_applying(path) || wants.is_deleting_below(path));
         for path in &self.shared {
             if self.emptied.remove(path) {
                 // If it is empty, it gets an entry.

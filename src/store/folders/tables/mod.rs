@@ -112,6 +112,8 @@ pub(super) enum Item {
     Tracked = 25,
     /// The work trees of git, each with those of these files that its index named last.
     WorkTrees = 26,
+    /// [`FolderState::emptied`].
+    Emptied = 27,
     /// The rule files, the options for ignoring, and how to recognise private files.
     Privacy = 12,
 }
@@ -207,6 +209,7 @@ impl Tables {
             copies: self.item(id, Item::Copies)?.unwrap_or_default(),
             renames: self.item(id, Item::Renames)?.unwrap_or_default(),
             pending_renames: self.item(id, Item::PendingRenames)?.unwrap_or_default(),
+            emptied: self.item(id, Item::Emptied)?.unwrap_or_default(),
             replicas,
             removals,
             alerts,

@@ -145,6 +145,20 @@ fn what_is_known_about_removed_nodes_is_saved_beside_a_state_that_older_versions
 }
 
 #[test]
+fn emptied_directories_are_saved_beside_a_state_that_older_versions_read() {
+    use kith_folders::state::FolderState;
+
+    use crate::database::encode;
+    let bench = Bench::new();
+    let state = FolderState { emptied: ["a/b".into()].into(), ..FolderState::default() };
+    assert_eq!(encode(&state), encode(&FolderState::default()));
+    assert_eq!(encode(&state.emptied), hex("01 03 61 2f 62"));
+    bench.store.save(&bench.id, Vec::new(), Some(&state)).unwrap();
+    let bench = bench.restart();
+    assert_eq!(bench.store.recall(&bench.id).unwrap().state, state);
+}
+
+#[test]
 fn health_alerts_and_privacy_keep_their_encodings() {
     use kith_folders::scan::Damage;
     use kith_folders::state::{Alerts, DamageState};

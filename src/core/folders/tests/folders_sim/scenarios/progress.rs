@@ -4,7 +4,7 @@ use kith_base::wire::bounded::Text;
 use kith_folders::entry::Kind;
 use kith_folders::status::{MemberStatus, PATHS_SHOWN, Presence};
 
-use super::{members, play, synced};
+use super::{A_WHILE, members, play, synced};
 use crate::accidents::Accident;
 use crate::world::{Operation, SECOND, Setup, World, id_of};
 
@@ -111,6 +111,19 @@ fn a_renamed_file_keeps_its_old_version_until_its_last_edit_has_arrived() {
     });
 }
 
+/// Runs until the second member's disk has something at a path, or has not.
+fn run_until_there(world: &mut World, path: &str, is_there: bool) {
+    let deadline = world.now + A_WHILE;
+    while has(world, 1, path) != is_there {
+        assert!(world.now < deadline, "{path} has not changed");
+        world.run_for(SECOND / 1_000);
+    }
+}
+
+fn has(world: &World, i: usize, path: &str) -> bool {
+    world.machines[i].store.tree.kind(path).is_some()
+}
+
 #[test]
 fn a_renamed_directory_goes_with_its_last_file_even_if_that_is_not_moved() {
     // A link is deleted and created anew, after the moves.
@@ -119,16 +132,45 @@ fn a_renamed_directory_goes_with_its_last_file_even_if_that_is_not_moved() {
         world.save_file(0, "old/link", Kind::Link { target: Text::first_of("file") });
         world.wait();
         world.rename(0, "old", "new");
-        let has = |world: &World, path| world.machines[1].store.tree.kind(path).is_some();
-        let is_moved = |world: &World| has(world, "new/link") && !has(world, "old/link");
-        for _ in 0..60_000 {
-            if !is_moved(world) {
-                world.run_for(SECOND / 1_000);
-            }
+        for (path, is_there) in [("new/file", true), ("new/link", true), ("old/link", false)] {
+            run_until_there(world, path, is_there);
         }
-        assert!(is_moved(world) && has(world, "new/file"));
         world.run_for(SECOND / 10);
-        assert!(!has(world, "old"));
+        assert!(!has(world, 1, "old"));
+    });
+}
+
+#[test]
+fn an_interrupted_rename_or_deletion_does_not_bring_its_directories_back() {
+    play(members(2), |world| {
+        for (is_rename, is_crash) in [(true, true), (true, false), (false, true), (false, false)] {
+            // A new directory with the old name is the user's, even if it is made meanwhile.
+            world.crash(1, 0);
+            world.machines[1].store.tree.make_directory("old");
+            world.boot(1);
+            world.wait();
+            assert!(has(world, 0, "old") && has(world, 1, "old"));
+
+            world.write(0, "old/inner/file");
+            world.wait();
+            if is_rename {
+                world.rename(0, "old", &format!("new-{is_crash}"));
+            } else {
+                world.delete(0, "old");
+            }
+            run_until_there(world, "old/inner/file", false);
+            world.run_for(SECOND / 100);
+            if is_crash {
+                world.crash(1, 0);
+                world.boot(1);
+            } else {
+                world.begin(1, Accident::Pause);
+                world.wait();
+                world.end(1, Accident::Pause);
+            }
+            world.wait();
+            assert!(!has(world, 0, "old") && !has(world, 1, "old"), "{is_rename} {is_crash}");
+        }
     });
 }
 
