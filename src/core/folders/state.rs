@@ -66,8 +66,8 @@ pub struct FolderState {
     /// The renames that the selection may have yet to follow. They are saved apart.
     #[serde(skip)]
     pub pending_renames: Vec<PendingRename>,
-    /// The directories that kith's own deletions may have emptied. After a restart, they are removed
-    /// instead of published. They are saved apart, before the deletions are made.
+    /// The directories that kith's own deletions may have emptied. After a restart, they are
+    /// removed instead of published. They are saved separately, before the deletions are made.
     #[serde(skip)]
     pub emptied: BTreeSet<FolderPath>,
 }

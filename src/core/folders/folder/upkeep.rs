@@ -124,7 +124,7 @@ impl Upkeep {
         }
     }
 
-    /// A file has reached its new path. The emptied directories then wait only for the rest of the change.
+    /// A file has reached its new path. Emptied directories then wait only for this change to end.
     pub fn moved(&mut self) {
         self.has_moved = true;
     }

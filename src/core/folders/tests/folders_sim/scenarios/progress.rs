@@ -126,7 +126,7 @@ fn has(world: &World, i: usize, path: &str) -> bool {
 
 #[test]
 fn a_renamed_directory_goes_with_its_last_file_even_if_that_is_not_moved() {
-    // A link is deleted and created anew, after the moves.
+    // A symbolic link is deleted and recreated after the moves.
     play(members(2), |world| {
         world.write(0, "old/file");
         world.save_file(0, "old/link", Kind::Link { target: Text::first_of("file") });
