@@ -158,7 +158,7 @@ impl ExchangeDriver {
             limited: RateLimits::of(&settings.pieces.exchange).any(),
             gathering: Gathering::default(),
             gets: BTreeMap::new(),
-            saved_queue: queue::SavedQueue::Busy,
+            saved_queue: queue::SavedQueue::Unread,
             queue_waiters: Vec::new(),
             shares: BTreeMap::new(),
             next_transfer: 1,
@@ -343,7 +343,9 @@ impl Driver for ExchangeDriver {
                 }
             }
             Effect::Commit { transfer } => actor.commit(transfer, ctx),
-            Effect::Finish { transfer } => actor.finish(transfer, ctx),
+            Effect::Finish { transfer } => {
+                actor.leave_queue(transfer, ctx, move |actor, ctx| actor.finish(transfer, ctx));
+            }
             Effect::Read { peer, request, file, part, offset, bytes } => {
                 actor.tell_folders(peer, (0, bytes));
                 actor.read((peer, request), (file, part), (offset, bytes), ctx);

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
-use super::{Done, LONG};
+use super::{Done, LONG, preloadable};
 
 const STEP: Duration = Duration::from_millis(500);
 pub const MINUTE: Duration = Duration::from_secs(60);
@@ -25,11 +25,7 @@ pub struct Clock {
 impl Clock {
     /// Compiles `clock.c` into a directory.
     pub fn new(dir: &Path) -> Clock {
-        let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/common/clock.c");
-        let library = dir.join("clock.so");
-        let mut compiler = Command::new("cc");
-        compiler.args(["-O2", "-shared", "-fPIC", source, "-ldl", "-o"]).arg(&library);
-        assert!(compiler.status().expect("a C compiler").success());
+        let library = preloadable("clock", dir);
         let path = dir.join("clock");
         fs::write(&path, [0; 16]).expect("our own file");
         Clock { library, path, ahead: Duration::ZERO }

@@ -565,3 +565,13 @@ pub fn noise(seed: u64, len: usize) -> Vec<u8> {
     bytes.truncate(len);
     bytes
 }
+
+/// Compiles `NAME.c` of this directory into a library for `LD_PRELOAD`, in `dir`.
+pub fn preloadable(name: &str, dir: &Path) -> PathBuf {
+    let source = format!("{}/tests/common/{name}.c", env!("CARGO_MANIFEST_DIR"));
+    let library = dir.join(format!("{name}.so"));
+    let mut compiler = Command::new("cc");
+    compiler.args(["-O2", "-shared", "-fPIC", &source, "-ldl", "-o"]).arg(&library);
+    assert!(compiler.status().expect("a C compiler").success());
+    library
+}

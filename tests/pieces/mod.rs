@@ -3,6 +3,7 @@
 mod changing;
 mod crashing;
 mod deliveries;
+mod ending;
 mod fetching;
 mod files;
 pub mod full;

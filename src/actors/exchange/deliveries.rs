@@ -86,7 +86,7 @@ impl Exchange {
                     self.put_away(transfer, ctx);
                     match discard {
                         true => self.discard(file, ctx),
-                        false => self.set_aside(file, ctx),
+                        false => drop(self.set_aside(file, ctx)),
                     }
                 }
             }

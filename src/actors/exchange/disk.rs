@@ -14,6 +14,7 @@ use kith_store::pieces::{
     ReceivedManifest, Rehashed, Resumed, UnfinishedDownload,
 };
 use kith_store::unix_ms;
+use tokio::sync::oneshot;
 
 use super::super::worker::Workers;
 use super::{Exchange, Get};
@@ -181,8 +182,16 @@ impl Exchange {
                     Err(format!("{why}; {remedy}"))
                 }
             };
-            exchange.handle_event(Event::Copied { transfer, result }, ctx);
-            exchange.show_end(ctx);
+            let has_ended = !matches!(result, Ok(None));
+            let report = move |exchange: &mut Exchange, ctx: &mut Context<Exchange>| {
+                exchange.handle_event(Event::Copied { transfer, result }, ctx);
+                exchange.show_end(ctx);
+            };
+            if !has_ended {
+                return report(exchange, ctx);
+            }
+            get.progress.stop.store(true, Ordering::Relaxed);
+            exchange.leave_queue(transfer, ctx, report);
         });
         self.tick(ctx);
     }
@@ -439,14 +448,22 @@ impl Exchange {
         });
     }
 
-    /// Marks a download on disk as stopped by a person, so that the next start does not continue it.
-    pub(super) fn set_aside(&mut self, file: FileId, ctx: &mut Context<Self>) {
+    /// Marks a download on disk as stopped by a person, so that the next start does not continue it. The
+    /// receiver wakes after the write.
+    pub(super) fn set_aside(
+        &mut self,
+        file: FileId,
+        ctx: &mut Context<Self>,
+    ) -> oneshot::Receiver<()> {
+        let (waiter, written) = oneshot::channel();
         let call = move |store: &PieceStore| store.set_aside(&file);
         self.ports.files.sync.run(ctx, call, |_, answer, _| {
             if let Err(error) = answer {
                 log::error!("a stopped download will resume after the next start: {error}");
             }
+            drop(waiter);
         });
+        written
     }
 
     /// Closes the files of a transfer that has ended, and stops verifying them.
@@ -492,7 +509,7 @@ impl Get {
         }
     }
 
-    fn is_over(&self) -> bool {
+    pub(super) fn is_over(&self) -> bool {
         self.progress.stop.load(Ordering::Relaxed)
     }
 

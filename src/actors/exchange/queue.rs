@@ -1,27 +1,36 @@
 //! Keeps downloads across restarts, from their request until they are in the list of files.
+//!
+//! A restart repeats each request in the saved queue, so a download leaves the queue before its end is reported.
 
 use std::time::Duration;
 
-use actix::{AsyncContext, Context, ResponseFuture};
+use actix::{ActorFutureExt, AsyncContext, Context, ResponseFuture, SpawnHandle, WrapFuture};
 use futures_util::FutureExt;
 use kith_pieces::deliveries::DownloadOrigin;
 use kith_pieces::event::TransferId;
 use kith_pieces::ticket::Ticket;
 use kith_store::pieces::{DownloadTarget, PieceStore};
 use tokio::sync::oneshot;
+use tokio::time::timeout;
 
 use super::Exchange;
 
 /// Pause after a failed write.
 const RETRY: Duration = Duration::from_secs(30);
 /// How long an answer waits for the queue to be saved. A busy or full disk must not fail the request.
-const SAVED_WITHIN: Duration = Duration::from_secs(3);
+pub(super) const SAVED_WITHIN: Duration = Duration::from_secs(3);
+/// How long the end of a download waits for the same.
+const LEFT_WITHIN: Duration = Duration::from_secs(30);
 
 /// What is known of the queue on disk.
 #[derive(PartialEq)]
 pub(super) enum SavedQueue {
-    /// It is being read or written, or a retry is planned.
+    /// It has not been read yet.
+    Unread,
+    /// It is being written.
     Busy,
+    /// The last write has failed. It is repeated by this timer, or as soon as something waits for it.
+    Failed(SpawnHandle),
     /// It must be written.
     Outdated,
     /// It holds these transfers.
@@ -59,17 +68,42 @@ impl Exchange {
         answer: T,
         ctx: &mut Context<Self>,
     ) -> ResponseFuture<T> {
+        Box::pin(timeout(SAVED_WITHIN, self.next_save(ctx)).map(|_| answer))
+    }
+
+    /// Removes a transfer from the queue on disk, and then continues.
+    pub(super) fn leave_queue(
+        &mut self,
+        transfer: TransferId,
+        ctx: &mut Context<Self>,
+        then: impl FnOnce(&mut Exchange, &mut Context<Self>) + 'static,
+    ) {
+        if let Some(get) = self.gets.get_mut(&transfer) {
+            get.queued = None;
+        }
+        if self.saved_queue == SavedQueue::Unread {
+            return then(self, ctx);
+        }
+        let saved = timeout(LEFT_WITHIN, self.next_save(ctx)).into_actor(self);
+        ctx.spawn(saved.map(|_, exchange, ctx| then(exchange, ctx)));
+    }
+
+    /// The receiver wakes once the queue on disk is up to date, or its write has failed.
+    fn next_save(&mut self, ctx: &mut Context<Self>) -> oneshot::Receiver<()> {
         let (waiter, saved) = oneshot::channel();
         self.queue_waiters.retain(|waiter| !waiter.is_closed());
         self.queue_waiters.push(waiter);
         self.save_queue(ctx);
-        Box::pin(tokio::time::timeout(SAVED_WITHIN, saved).map(|_| answer))
+        saved
     }
 
     /// Saves the queue if it has changed.
     pub(super) fn save_queue(&mut self, ctx: &mut Context<Self>) {
-        if self.saved_queue == SavedQueue::Busy {
-            return;
+        match self.saved_queue {
+            SavedQueue::Unread | SavedQueue::Busy => return,
+            SavedQueue::Failed(_) if self.queue_waiters.is_empty() => return,
+            SavedQueue::Failed(retry) => _ = ctx.cancel_future(retry),
+            SavedQueue::Outdated | SavedQueue::Holds(_) => {}
         }
         let queued = self.gets.iter().filter_map(|(&id, get)| {
             let runs = self.core.download_of(&get.file) == Some(id) || self.core.is_copying(id);
@@ -87,7 +121,9 @@ impl Exchange {
             drop(waiters);
             let Err(error) = result else { return exchange.queue_is(saved, ctx) };
             log::error!("cannot save the queue of downloads: {error}");
-            ctx.run_later(RETRY, |exchange, ctx| exchange.queue_is(SavedQueue::Outdated, ctx));
+            let retry =
+                ctx.run_later(RETRY, |exchange, ctx| exchange.queue_is(SavedQueue::Outdated, ctx));
+            exchange.queue_is(SavedQueue::Failed(retry), ctx);
         });
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use actix::{Context, Handler, ResponseFuture};
+use futures_util::future::{OptionFuture, join};
 use kith_pieces::Audience;
 use kith_pieces::deliveries::DownloadOrigin;
 use kith_pieces::event::{Event, TransferId};
@@ -12,10 +13,12 @@ use kith_pieces::ticket::Ticket;
 use kith_store::pieces::{DownloadTarget, PieceStore};
 use kith_store::unix_ms;
 use tokio::sync::oneshot;
+use tokio::time::timeout;
 
 use super::super::messages::{
     ClearTransfers, Forget, GetFile, Refused, Share as ShareMessage, StopTransfer,
 };
+use super::queue::SAVED_WITHIN;
 use super::{Exchange, Get, Share};
 
 fn refused(why: impl Into<String>) -> Refused {
@@ -95,8 +98,10 @@ impl Exchange {
         self.with_deliveries(ctx, |all, _| {
             all.download_begun(unix_ms(), transfer, (ticket.file, owner), origin);
         });
-        if let Some(get) =
-            self.gets.get_mut(&transfer).filter(|get| durable && get.download.is_none())
+        if let Some(get) = self.gets.get_mut(&transfer)
+            && durable
+            && get.download.is_none()
+            && !get.is_over()
         {
             get.queued.get_or_insert(ticket);
         }
@@ -182,11 +187,10 @@ impl Handler<StopTransfer> for Exchange {
         let file = self.gets.get(&transfer).map(|get| get.file);
         let downloaded = file.filter(|file| self.core.download_of(file) == Some(transfer));
         self.handle_event(Event::Stop { transfer }, ctx);
-        if let Some(file) = downloaded {
-            self.set_aside(file, ctx);
-        }
+        let marked = downloaded.map(|file| timeout(SAVED_WITHIN, self.set_aside(file, ctx)));
         self.put_away(transfer, ctx);
-        self.once_saved(Ok(()), ctx)
+        let answer = self.once_saved(Ok(()), ctx);
+        Box::pin(async { join(answer, OptionFuture::from(marked)).await.0 })
     }
 }
 
@@ -210,7 +214,7 @@ impl Handler<Forget> for Exchange {
         for transfer in of_it.map(|(transfer, _)| *transfer).collect::<Vec<_>>() {
             self.put_away(transfer, ctx);
         }
-        self.save_queue(ctx);
+        let saved = self.once_saved((), ctx);
         let (tell, told) = oneshot::channel();
         let call = move |store: &PieceStore| store.forget(&file);
         self.ports.files.sync.run(ctx, call, move |exchange, answer, ctx| {
@@ -220,6 +224,7 @@ impl Handler<Forget> for Exchange {
             exchange.show_files(ctx);
         });
         Box::pin(async {
+            saved.await;
             told.await.unwrap_or_else(|_| Err(refused("the daemon is restarting its services")))
         })
     }
