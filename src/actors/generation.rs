@@ -206,6 +206,7 @@ impl Generation {
                 get_file: to(&exchange),
                 stop_transfer: to(&exchange),
                 forget: to(&exchange),
+                deliveries: to(&exchange),
                 pieces: shown,
             },
             view: boot.mail.clone(),

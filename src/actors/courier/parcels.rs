@@ -7,16 +7,20 @@ use std::sync::Arc;
 
 use actix::{AsyncContext, Context, Recipient, WrapFuture};
 use kith_mail::rows::InLetter;
-use kith_pieces::deliveries::SentBy;
+use kith_pieces::deliveries::{DeliveryDirection, LISTED_MS, SentBy};
 use kith_pieces::event::TransferId;
 use kith_pieces::ticket::Ticket;
 use kith_settings::Settings;
 use kith_store::letters::LetterStore;
+use kith_store::unix_ms;
 use kith_text::escape;
 use kith_text::program::KITH;
 use tokio::sync::watch;
 
-use super::super::messages::{Forget, GetFile, PeersWanted, PiecesView, StopTransfer, Wanted};
+use super::super::messages::{
+    DeliveriesWanted, DeliveryFilter, Forget, GetFile, PeersWanted, PiecesView, StopTransfer,
+    Wanted,
+};
 use super::Courier;
 
 /// Maximum number of letters that one query reads.
@@ -31,6 +35,7 @@ pub struct ParcelPorts {
     pub get_file: Recipient<GetFile>,
     pub stop_transfer: Recipient<StopTransfer>,
     pub forget: Recipient<Forget>,
+    pub deliveries: Recipient<DeliveriesWanted>,
     /// The transfers.
     pub pieces: watch::Receiver<Arc<PiecesView>>,
 }
@@ -49,6 +54,8 @@ struct Rules {
 pub(super) struct Parcels {
     /// None if automatic downloads are off.
     rules: Option<Rules>,
+    /// When the Courier started, Unix milliseconds.
+    started_ms: u64,
     /// The number of the last letter that was searched.
     seen: u64,
     looking: bool,
@@ -58,7 +65,7 @@ pub(super) struct Parcels {
 
 impl Parcels {
     pub fn of(settings: &Settings) -> Parcels {
-        Parcels { rules: rules(settings), ..Parcels::default() }
+        Parcels { rules: rules(settings), started_ms: unix_ms(), ..Parcels::default() }
     }
 }
 
@@ -74,8 +81,8 @@ impl Courier {
         self.look_for_files(ctx);
     }
 
-    /// Downloads the files of new letters. After a restart, all unread letters are searched again. If a letter's
-    /// directory is not empty, the letter is skipped: its files were downloaded before the restart.
+    /// Downloads the files of new letters. After a restart, all unread letters are searched again, for files that
+    /// are still waiting. A letter whose directory is not empty is skipped.
     pub(super) fn look_for_files(&mut self, ctx: &mut Context<Self>) {
         let Some(rules) = self.parcels.rules.clone() else { return };
         if std::mem::replace(&mut self.parcels.looking, true) {
@@ -98,7 +105,8 @@ impl Courier {
                 let tickets = Ticket::all_in(&String::from_utf8_lossy(&letter.body));
                 if !tickets.is_empty() {
                     let ports = courier.ports.parcels.clone();
-                    let accepted = accept(ports, rules.clone(), letter, tickets);
+                    let is_earlier = letter.received_ms < courier.parcels.started_ms;
+                    let accepted = accept(ports, rules.clone(), letter, tickets, is_earlier);
                     ctx.spawn(accepted.into_actor(courier));
                 }
             }
@@ -109,8 +117,14 @@ impl Courier {
     }
 }
 
-/// Downloads the files of a letter if its sender is pinned.
-async fn accept(ports: ParcelPorts, rules: Rules, letter: InLetter, tickets: Vec<Ticket>) {
+/// Downloads the files of a letter if its sender is pinned. `is_earlier`: whether it arrived in an earlier run.
+async fn accept(
+    ports: ParcelPorts,
+    rules: Rules,
+    letter: InLetter,
+    mut tickets: Vec<Ticket>,
+    is_earlier: bool,
+) {
     let Ok(rows) = ports.peers.send(PeersWanted).await else { return };
     let is_sender = |row: &&_| is_pinned(row, &letter);
     let Some(sender) = rows.iter().find(is_sender) else { return };
@@ -122,6 +136,12 @@ async fn accept(ports: ParcelPorts, rules: Rules, letter: InLetter, tickets: Vec
         return log::info!(
             "{name} sent {size}, more than mail.files_bytes_max; download it with {KITH} receive"
         );
+    }
+    if is_earlier {
+        tickets = still_waiting(&ports, &letter, tickets).await;
+    }
+    if tickets.is_empty() {
+        return;
     }
     let made = dir.clone();
     match tokio::task::spawn_blocking(move || make_empty(&made)).await {
@@ -135,6 +155,28 @@ async fn accept(ports: ParcelPorts, rules: Rules, letter: InLetter, tickets: Vec
     let sent_by = SentBy { peer: letter.from, message: letter.id.0 };
     let gets = tickets.into_iter().map(|ticket| get(ports.clone(), ticket, sent_by, dir.clone()));
     futures_util::future::join_all(gets).await;
+}
+
+/// Leaves out the files that were received or declined, because their reader may have moved or deleted them since.
+async fn still_waiting(
+    ports: &ParcelPorts,
+    letter: &InLetter,
+    mut tickets: Vec<Ticket>,
+) -> Vec<Ticket> {
+    // The deliveries of an older letter may have been forgotten.
+    if unix_ms().saturating_sub(letter.received_ms) > LISTED_MS {
+        return Vec::new();
+    }
+    let filter = DeliveryFilter { with: Some(letter.from), message: Some(letter.id) };
+    let Ok(report) = ports.deliveries.send(DeliveriesWanted(filter)).await else {
+        return Vec::new();
+    };
+    for (row, _) in report.rows {
+        if row.key.direction == DeliveryDirection::Incoming && !row.record.is_open() {
+            tickets.retain(|ticket| ticket.file != row.key.file);
+        }
+    }
+    tickets
 }
 
 fn is_pinned(row: &crate::messages::PeerRow, letter: &InLetter) -> bool {
