@@ -1,5 +1,5 @@
-// Delays each positioned write of a program, when it is preloaded. Databases write this way. The delay comes first, so
-// a program that is killed meanwhile has not made the write.
+// Delays each positioned write of a program, when it is preloaded. Databases write this way. The
+// delay comes first, so a program that is killed meanwhile has not made the write.
 #define _GNU_SOURCE
 #include <sys/syscall.h>
 #include <unistd.h>

@@ -81,8 +81,8 @@ impl Courier {
         self.look_for_files(ctx);
     }
 
-    /// Downloads the files of new letters. After a restart, all unread letters are searched again, for files that
-    /// are still waiting. A letter whose directory is not empty is skipped.
+    /// Downloads the files of new letters. After a restart, all unread letters are searched again,
+    /// for files that are still waiting. A letter whose directory is not empty is skipped.
     pub(super) fn look_for_files(&mut self, ctx: &mut Context<Self>) {
         let Some(rules) = self.parcels.rules.clone() else { return };
         if std::mem::replace(&mut self.parcels.looking, true) {
@@ -117,7 +117,9 @@ impl Courier {
     }
 }
 
-/// Downloads the files of a letter if its sender is pinned. `is_earlier`: whether it arrived in an earlier run.
+/// Downloads the files of a letter if its sender is pinned.
+///
+/// `is_earlier` says whether the letter arrived in an earlier run.
 async fn accept(
     ports: ParcelPorts,
     rules: Rules,
@@ -157,7 +159,7 @@ async fn accept(
     futures_util::future::join_all(gets).await;
 }
 
-/// Leaves out the files that were received or declined, because their reader may have moved or deleted them since.
+/// Leaves out the files that were received or declined: they may have been moved or deleted since.
 async fn still_waiting(
     ports: &ParcelPorts,
     letter: &InLetter,

@@ -448,8 +448,8 @@ impl Exchange {
         });
     }
 
-    /// Marks a download on disk as stopped by a person, so that the next start does not continue it. The
-    /// receiver wakes after the write.
+    /// Marks a download on disk as stopped by a person, so that the next start does not continue
+    /// it. The receiver wakes after the write.
     pub(super) fn set_aside(
         &mut self,
         file: FileId,

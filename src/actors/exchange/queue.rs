@@ -1,6 +1,7 @@
 //! Keeps downloads across restarts, from their request until they are in the list of files.
 //!
-//! A restart repeats each request in the saved queue, so a download leaves the queue before its end is reported.
+//! A restart repeats each request in the saved queue, so a download leaves the queue before its
+//! end is reported.
 
 use std::time::Duration;
 
@@ -29,7 +30,7 @@ pub(super) enum SavedQueue {
     Unread,
     /// It is being written.
     Busy,
-    /// The last write has failed. It is repeated by this timer, or as soon as something waits for it.
+    /// The last write has failed. This timer repeats it, unless something waits for it first.
     Failed(SpawnHandle),
     /// It must be written.
     Outdated,
