@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix::{ActorFutureExt, AsyncContext, Context, fut};
+use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture, fut};
 use kith_core::wire::Frame;
 use kith_core::wiring::{self, Signal};
 use kith_folders::event::{self as folders, RateLimits};
@@ -34,6 +34,7 @@ use kith_settings::{DownloadDir, Settings};
 use kith_store::pieces::{Download, DownloadTarget, PieceStore};
 use kith_store::unix_ms;
 use tokio::sync::{oneshot, watch};
+use tokio::time::timeout;
 
 use self::deliveries::{DeliveryWork, is_downloaded};
 pub use self::disk::FileWorkers;
@@ -225,13 +226,18 @@ impl Exchange {
     }
 
     /// Emits the event for a download that is verified and in its place.
-    fn report_received(&self, transfer: TransferId) {
+    ///
+    /// It waits until the delivery is saved. Otherwise, a file that a hook has moved would be
+    /// downloaded again after a crash.
+    fn report_received(&mut self, transfer: TransferId, ctx: &mut Context<Self>) {
         let mut rows = self.core.rows().into_iter().chain(self.core.local_rows(self.now()));
         let row = rows.find(|row| row.transfer == transfer);
         if let Some((get, row)) = self.gets.get(&transfer).filter(|get| !get.is_hold).zip(row) {
             let hooks = &self.ports.hooks;
             let sender = get.sender.map(|sender| hooks.node(sender));
-            hooks.emit(hooks::Event::file_received(sender.as_ref(), &get.path, row.bytes));
+            let event = hooks::Event::file_received(sender.as_ref(), &get.path, row.bytes);
+            let saved = timeout(queue::LEFT_WITHIN, self.deliveries_saved()).into_actor(self);
+            ctx.spawn(saved.map(|_, exchange, _| exchange.ports.hooks.emit(event)));
         }
     }
 
@@ -296,10 +302,9 @@ impl Driver for ExchangeDriver {
             *event
         {
             // The size of a copy is known only after the core has handled the event.
-            ctx.spawn(
-                fut::ready(())
-                    .map(move |(), exchange: &mut Exchange, _| exchange.report_received(transfer)),
-            );
+            ctx.spawn(fut::ready(()).map(move |(), exchange: &mut Exchange, ctx| {
+                exchange.report_received(transfer, ctx)
+            }));
         }
     }
 

@@ -203,10 +203,9 @@ impl Generation {
             cores: mesh.cores.clone(),
             parcels: courier::ParcelPorts {
                 peers: to(&mesh.registry),
-                get_file: to(&exchange),
+                accept_file: to(&exchange),
                 stop_transfer: to(&exchange),
                 forget: to(&exchange),
-                deliveries: to(&exchange),
                 pieces: shown,
             },
             view: boot.mail.clone(),

@@ -109,22 +109,3 @@ fn files_of_pinned_nodes_come_by_themselves_if_the_settings_say_so() {
         assert!(contents.iter().any(|content| content == said.as_bytes()), "{said}");
     }
 }
-
-#[test]
-#[ignore = "full: slow"]
-fn a_file_that_came_by_itself_and_was_moved_away_does_not_come_again() {
-    let received = tempfile::tempdir().expect("a directory");
-    let set = format!("mail.files_dir={}", received.path().display());
-    let mut nodes = cluster(&["alice", "bob"], |_, setup| setup.set(&set));
-    nodes[1].tell(&["pin", "alice"]);
-    let moved = file(&nodes[0], "moved.txt", b"moved");
-    nodes[0].tell(&["send", &moved, "--to", "bob", "--wait"]);
-    let dir = files(received.path()).remove(0).parent().expect("its directory").to_owned();
-    fs::rename(&dir, nodes[1].home.path().join("elsewhere")).expect("moved");
-
-    let home = nodes.pop().expect("bob").kill();
-    let _bob = node("bob").at(home).joins(nodes[0].addr).set(&set).start();
-    let later = file(&nodes[0], "later.txt", b"later");
-    nodes[0].tell(&["send", &later, "--to", "bob", "--wait"]);
-    assert!(!dir.exists());
-}

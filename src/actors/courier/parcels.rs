@@ -1,13 +1,12 @@
 //! Files whose tickets are in letters. If the settings allow automatic downloads, files from pinned nodes are
 //! downloaded without asking a person.
 
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use actix::{AsyncContext, Context, Recipient, WrapFuture};
 use kith_mail::rows::InLetter;
-use kith_pieces::deliveries::{DeliveryDirection, LISTED_MS, SentBy};
+use kith_pieces::deliveries::{LISTED_MS, SentBy};
 use kith_pieces::event::TransferId;
 use kith_pieces::ticket::Ticket;
 use kith_settings::Settings;
@@ -17,10 +16,7 @@ use kith_text::escape;
 use kith_text::program::KITH;
 use tokio::sync::watch;
 
-use super::super::messages::{
-    DeliveriesWanted, DeliveryFilter, Forget, GetFile, PeersWanted, PiecesView, StopTransfer,
-    Wanted,
-};
+use super::super::messages::{AcceptFile, Forget, PeersWanted, PiecesView, StopTransfer, Wanted};
 use super::Courier;
 
 /// Maximum number of letters that one query reads.
@@ -32,10 +28,9 @@ const BYTES_AT_ONCE: usize = 4 << 20;
 pub struct ParcelPorts {
     /// PeerRegistry: lists the peers, and says which of them are pinned.
     pub peers: Recipient<PeersWanted>,
-    pub get_file: Recipient<GetFile>,
+    pub accept_file: Recipient<AcceptFile>,
     pub stop_transfer: Recipient<StopTransfer>,
     pub forget: Recipient<Forget>,
-    pub deliveries: Recipient<DeliveriesWanted>,
     /// The transfers.
     pub pieces: watch::Receiver<Arc<PiecesView>>,
 }
@@ -82,7 +77,7 @@ impl Courier {
     }
 
     /// Downloads the files of new letters. After a restart, all unread letters are searched again,
-    /// for files that are still waiting. A letter whose directory is not empty is skipped.
+    /// for files that are still waiting.
     pub(super) fn look_for_files(&mut self, ctx: &mut Context<Self>) {
         let Some(rules) = self.parcels.rules.clone() else { return };
         if std::mem::replace(&mut self.parcels.looking, true) {
@@ -103,7 +98,9 @@ impl Courier {
             for letter in letters {
                 courier.parcels.seen = letter.seq;
                 let tickets = Ticket::all_in(&String::from_utf8_lossy(&letter.body));
-                if !tickets.is_empty() {
+                // The deliveries of an older letter may have been forgotten.
+                let is_recent = unix_ms().saturating_sub(letter.received_ms) <= LISTED_MS;
+                if is_recent && !tickets.is_empty() {
                     let ports = courier.ports.parcels.clone();
                     let is_earlier = letter.received_ms < courier.parcels.started_ms;
                     let accepted = accept(ports, rules.clone(), letter, tickets, is_earlier);
@@ -124,7 +121,7 @@ async fn accept(
     ports: ParcelPorts,
     rules: Rules,
     letter: InLetter,
-    mut tickets: Vec<Ticket>,
+    tickets: Vec<Ticket>,
     is_earlier: bool,
 ) {
     let Ok(rows) = ports.peers.send(PeersWanted).await else { return };
@@ -133,52 +130,17 @@ async fn accept(
     let name = format!("{} ({})", escape(&sender.label), letter.from.short());
     let dir = rules.dir.join(dir_name(&sender.label, &letter));
     let bytes = tickets.iter().fold(0_u64, |sum, ticket| sum.saturating_add(ticket.bytes));
-    if bytes > rules.bytes_max || tickets.iter().any(|ticket| ticket.bytes == 0) {
+    if bytes > rules.bytes_max {
         let size = kith_text::size(bytes);
         return log::info!(
             "{name} sent {size}, more than mail.files_bytes_max; download it with {KITH} receive"
         );
     }
-    if is_earlier {
-        tickets = still_waiting(&ports, &letter, tickets).await;
-    }
-    if tickets.is_empty() {
-        return;
-    }
-    let made = dir.clone();
-    match tokio::task::spawn_blocking(move || make_empty(&made)).await {
-        Ok(Ok(true)) => {}
-        // The files were downloaded before a restart.
-        Ok(Ok(false)) => return,
-        Ok(Err(error)) => return log::warn!("cannot use {}: {error}", dir.display()),
-        Err(_) => return,
-    }
-    log::info!("downloading files from {name} to {}", dir.display());
     let sent_by = SentBy { peer: letter.from, message: letter.id.0 };
-    let gets = tickets.into_iter().map(|ticket| get(ports.clone(), ticket, sent_by, dir.clone()));
+    let gets = tickets.into_iter().map(|ticket| {
+        get(ports.clone(), AcceptFile { ticket, dir: dir.clone(), sent_by, is_earlier }, &name)
+    });
     futures_util::future::join_all(gets).await;
-}
-
-/// Leaves out the files that were received or declined: they may have been moved or deleted since.
-async fn still_waiting(
-    ports: &ParcelPorts,
-    letter: &InLetter,
-    mut tickets: Vec<Ticket>,
-) -> Vec<Ticket> {
-    // The deliveries of an older letter may have been forgotten.
-    if unix_ms().saturating_sub(letter.received_ms) > LISTED_MS {
-        return Vec::new();
-    }
-    let filter = DeliveryFilter { with: Some(letter.from), message: Some(letter.id) };
-    let Ok(report) = ports.deliveries.send(DeliveriesWanted(filter)).await else {
-        return Vec::new();
-    };
-    for (row, _) in report.rows {
-        if row.key.direction == DeliveryDirection::Incoming && !row.record.is_open() {
-            tickets.retain(|ticket| ticket.file != row.key.file);
-        }
-    }
-    tickets
 }
 
 fn is_pinned(row: &crate::messages::PeerRow, letter: &InLetter) -> bool {
@@ -186,17 +148,16 @@ fn is_pinned(row: &crate::messages::PeerRow, letter: &InLetter) -> bool {
 }
 
 /// Downloads one file, and gives up if the file is larger than its ticket says.
-async fn get(mut ports: ParcelPorts, ticket: Ticket, sent_by: SentBy, out: PathBuf) {
-    let (file, bytes) = (ticket.file, ticket.bytes);
-    let message =
-        GetFile { ticket, out: Some(out), force: false, sent_by: Some(sent_by), durable: false };
-    let transfer = match ports.get_file.send(message).await {
-        Ok(Ok(transfer)) => transfer,
+async fn get(mut ports: ParcelPorts, message: AcceptFile, sender: &str) {
+    let (file, bytes, dir) = (message.ticket.file, message.ticket.bytes, message.dir.clone());
+    let transfer = match ports.accept_file.send(message).await {
+        Ok(Ok(Some(transfer))) => transfer,
         Ok(Err(refused)) => {
             return log::warn!("cannot download {}: {}", file.short(), refused.why);
         }
-        Err(_) => return,
+        Ok(Ok(None)) | Err(_) => return,
     };
+    log::info!("downloading {} from {sender} to {}", file.short(), dir.display());
     if real_bytes(&mut ports.pieces, transfer).await.is_some_and(|real| real > bytes) {
         log::warn!("not downloading {}: it is larger than its ticket says", file.short());
         // The transfer may have ended already.
@@ -215,6 +176,7 @@ async fn real_bytes(
         let view = pieces.borrow_and_update().clone();
         match view.transfers.iter().find(|one| one.row.transfer == transfer) {
             Some(one) if one.row.bytes > 0 => return Some(one.row.bytes),
+            Some(one) if one.row.phase.is_over() => return None,
             Some(_) => shown = true,
             None if shown => return None,
             // The transfer is not in the view yet.
@@ -231,12 +193,6 @@ fn dir_name(label: &str, letter: &InLetter) -> String {
     let label: String = label.chars().filter(plain).take(32).collect();
     let from = if label.is_empty() { letter.from.short() } else { label };
     format!("{from}-{}", letter.id.short())
-}
-
-/// Makes a directory if it does not exist. Returns whether it is empty.
-fn make_empty(dir: &Path) -> io::Result<bool> {
-    std::fs::create_dir_all(dir)?;
-    Ok(std::fs::read_dir(dir)?.next().is_none())
 }
 
 #[cfg(test)]

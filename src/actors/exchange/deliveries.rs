@@ -262,6 +262,15 @@ impl Exchange {
         self.with_deliveries(ctx, |all, out| all.checked(file, Err(why), out));
     }
 
+    /// The receiver wakes once the changes so far are on the disk, or their write has failed.
+    pub(super) fn deliveries_saved(&mut self) -> oneshot::Receiver<Result<(), Refused>> {
+        let (tell, told) = oneshot::channel();
+        if self.delivery_work.saving {
+            self.delivery_work.savers.push(tell);
+        }
+        told
+    }
+
     fn save_deliveries(&mut self, ctx: &mut Context<Self>) {
         if std::mem::replace(&mut self.delivery_work.saving, true) {
             return;

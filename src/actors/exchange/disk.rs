@@ -96,8 +96,8 @@ impl Exchange {
             log::info!("resuming the download of {}", kith_text::escape(&name));
             let target = DownloadTarget { path, directory: false, force, rename: false };
             let get = Get::new(file, target, unix_ms());
-            self.gets.insert(transfer, Get { resuming: true, ..get });
             let sender = self.place.store.audience_of(&file).and_then(|audience| audience.sender());
+            self.gets.insert(transfer, Get { resuming: true, sender, ..get });
             let origin = DownloadOrigin::Resumed;
             self.deliveries.download_begun(unix_ms(), transfer, (file, sender), origin);
             self.handle_event(Event::Resume { transfer, file, sender }, ctx);

@@ -21,7 +21,7 @@ const RETRY: Duration = Duration::from_secs(30);
 /// How long an answer waits for the queue to be saved. A busy or full disk must not fail the request.
 pub(super) const SAVED_WITHIN: Duration = Duration::from_secs(3);
 /// How long the end of a download waits for the same.
-const LEFT_WITHIN: Duration = Duration::from_secs(30);
+pub(super) const LEFT_WITHIN: Duration = Duration::from_secs(30);
 
 /// What is known of the queue on disk.
 #[derive(PartialEq)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use actix::{Context, Handler, ResponseFuture};
-use futures_util::future::{OptionFuture, join};
+use futures_util::future::{OptionFuture, join, join3};
 use kith_pieces::Audience;
 use kith_pieces::deliveries::DownloadOrigin;
 use kith_pieces::event::{Event, TransferId};
@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::super::messages::{
-    ClearTransfers, Forget, GetFile, Refused, Share as ShareMessage, StopTransfer,
+    AcceptFile, ClearTransfers, Forget, GetFile, Refused, Share as ShareMessage, StopTransfer,
 };
 use super::queue::SAVED_WITHIN;
 use super::{Exchange, Get, Share};
@@ -60,25 +60,38 @@ impl Handler<GetFile> for Exchange {
     type Result = ResponseFuture<Result<TransferId, Refused>>;
 
     fn handle(&mut self, message: GetFile, ctx: &mut Context<Self>) -> Self::Result {
-        let GetFile { ticket, out, force, sent_by, durable } = message;
+        let GetFile { ticket, out, force, sent_by } = message;
         let directory = out.is_none() || sent_by.is_some();
         let origin = sent_by.map_or(DownloadOrigin::Ticket, DownloadOrigin::Message);
         let begun = match out.or_else(|| self.place.downloads.path()) {
             Some(path) if path.is_absolute() => {
                 let target = DownloadTarget { path, directory, force, rename: directory && !force };
-                self.begin(ticket, target, origin, durable, ctx)
+                self.begin(ticket, target, origin, true, ctx)
             }
             Some(_) => Err(refused("the destination path is not absolute")),
             None => Err(refused(
                 "a destination is required, because this daemon has no state directory",
             )),
         };
-        if durable { self.once_saved(begun, ctx) } else { Box::pin(async { begun }) }
+        self.once_saved(begun, ctx)
+    }
+}
+
+impl Handler<AcceptFile> for Exchange {
+    type Result = Result<Option<TransferId>, Refused>;
+
+    fn handle(&mut self, message: AcceptFile, ctx: &mut Context<Self>) -> Self::Result {
+        let AcceptFile { ticket, dir, sent_by, is_earlier } = message;
+        if is_earlier && !self.deliveries.is_awaited(sent_by, ticket.file) {
+            return Ok(None);
+        }
+        let target = DownloadTarget { path: dir, directory: true, force: false, rename: true };
+        self.begin(ticket, target, DownloadOrigin::Message(sent_by), false, ctx).map(Some)
     }
 }
 
 impl Exchange {
-    /// Gets a file, and notes that in the deliveries and, if it is [`GetFile::durable`], in the queue.
+    /// Gets a file, and notes that in the deliveries and, if it is `durable`, in the queue.
     pub(super) fn begin(
         &mut self,
         mut ticket: Ticket,
@@ -189,8 +202,10 @@ impl Handler<StopTransfer> for Exchange {
         self.handle_event(Event::Stop { transfer }, ctx);
         let marked = downloaded.map(|file| timeout(SAVED_WITHIN, self.set_aside(file, ctx)));
         self.put_away(transfer, ctx);
+        self.show_end(ctx);
+        let recorded = timeout(SAVED_WITHIN, self.deliveries_saved());
         let answer = self.once_saved(Ok(()), ctx);
-        Box::pin(async { join(answer, OptionFuture::from(marked)).await.0 })
+        Box::pin(async { join3(answer, recorded, OptionFuture::from(marked)).await.0 })
     }
 }
 
@@ -214,7 +229,8 @@ impl Handler<Forget> for Exchange {
         for transfer in of_it.map(|(transfer, _)| *transfer).collect::<Vec<_>>() {
             self.put_away(transfer, ctx);
         }
-        let saved = self.once_saved((), ctx);
+        self.show_end(ctx);
+        let saved = join(timeout(SAVED_WITHIN, self.deliveries_saved()), self.once_saved((), ctx));
         let (tell, told) = oneshot::channel();
         let call = move |store: &PieceStore| store.forget(&file);
         self.ports.files.sync.run(ctx, call, move |exchange, answer, ctx| {
@@ -224,7 +240,8 @@ impl Handler<Forget> for Exchange {
             exchange.show_files(ctx);
         });
         Box::pin(async {
-            saved.await;
+            // A failed write is logged and repeated.
+            let _ = saved.await;
             told.await.unwrap_or_else(|_| Err(refused("the daemon is restarting its services")))
         })
     }

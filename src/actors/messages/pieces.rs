@@ -103,8 +103,21 @@ pub struct GetFile {
     pub force: bool,
     /// The message in which the file was sent. Then `out` is a directory, and the file is renamed if its name is taken.
     pub sent_by: Option<SentBy>,
-    /// Whether the request outlasts a restart. That of an automatic download must not, because its caller checks the size.
-    pub durable: bool,
+}
+
+/// To the Exchange: download a sent file that no person has asked for.
+///
+/// Unlike [`GetFile`], the request is not saved, because its caller must check the file's size.
+#[derive(Message)]
+#[rtype(result = "Result<Option<TransferId>, Refused>")]
+pub struct AcceptFile {
+    pub ticket: Ticket,
+    /// The directory for the file, an absolute path.
+    pub dir: PathBuf,
+    pub sent_by: SentBy,
+    /// Whether an earlier run may have made this request. If the file no longer waits, the answer
+    /// is then None.
+    pub is_earlier: bool,
 }
 
 /// To the Exchange: a message with tickets was sent. The answer comes once its deliveries are saved.

@@ -121,7 +121,7 @@ async fn get_file(
     let AskGet { ticket, out, force } = body.into_inner();
     let ticket = parse_ticket(&ticket)?;
     let out = out.as_deref().map(absolute).transpose()?;
-    download(&context, GetFile { ticket, out, force, sent_by: None, durable: true }).await
+    download(&context, GetFile { ticket, out, force, sent_by: None }).await
 }
 
 pub(crate) fn parse_ticket(text: &str) -> Result<Ticket, Failure> {

@@ -167,7 +167,7 @@ async fn receive_file(
         return Err(Failure::refused("cannot receive the file", refused));
     }
     let sent_by = Some(SentBy { peer: from.0, message: message.0.0 });
-    download(&context, GetFile { ticket, out, force, sent_by, durable: true }).await
+    download(&context, GetFile { ticket, out, force, sent_by }).await
 }
 
 /// Tells the senders of deleted messages that their files are declined.

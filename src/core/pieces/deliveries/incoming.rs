@@ -182,6 +182,12 @@ impl Deliveries {
         attempt.sender = attempt.sender.or(sender);
     }
 
+    /// Whether a sent file is neither received, nor declined or stopped by the user.
+    pub fn is_awaited(&self, SentBy { peer, message }: SentBy, file: FileId) -> bool {
+        let outcome = self.ledger.get(&incoming(peer, file, message)).and_then(|one| one.outcome);
+        matches!(outcome, None | Some(DeliveryOutcome::Failed))
+    }
+
     /// Whether a download runs that the user has asked for.
     pub(super) fn is_requested(&self, file: &FileId) -> bool {
         self.attempts.values().any(|attempt| attempt.file == *file)

@@ -1,0 +1,149 @@
+//! With `mail.files_dir`, each file of a pinned sender arrives once, whatever interrupts it.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::common::{Node, Setup, node, preloadable, wait_for_full_mesh, wait_until};
+use crate::pieces::files::{MIB, file, percent, str, wait_transfer};
+
+/// Moves each file to `moved`, marked if its sender is known. Kills the daemon if `armed` exists.
+const HOOK: &str = r#"[[hooks]]
+event = 'file-received'
+command = '''mv "$KITH_FILE_PATH" "moved/${KITH_FILE_PATH##*/}.${KITH_NODE_ID:+named}.$$"
+if rm armed; then kill -9 $PPID; fi'''"#;
+
+/// A sender, and a recipient with a slow disk.
+struct Pair {
+    alice: Node,
+    bob: Node,
+}
+
+fn recipient(alice: &Node) -> Setup {
+    let library = preloadable("slow_disk", alice.home.path());
+    let inbox = format!("mail.files_dir={}", alice.home.path().join("inbox").display());
+    node("bob").configured(HOOK).env("LD_PRELOAD", str(&library)).set(&inbox).joins(alice.addr)
+}
+
+/// The names of the files below a directory.
+fn names(dir: &Path) -> Vec<String> {
+    let paths = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
+    let name = |path: &Path| path.file_name().unwrap().to_str().unwrap().to_owned();
+    paths.flat_map(|path| if path.is_dir() { names(&path) } else { vec![name(&path)] }).collect()
+}
+
+impl Pair {
+    fn new(sender: Setup) -> Pair {
+        let alice = sender.start();
+        let bob = recipient(&alice).start();
+        let nodes = [alice, bob];
+        wait_for_full_mesh(&nodes);
+        let [alice, bob] = nodes;
+        fs::create_dir(bob.home.path().join("moved")).unwrap();
+        bob.tell(&["pin", "alice"]);
+        Pair { alice, bob }
+    }
+
+    fn restarted(self) -> Pair {
+        let bob = recipient(&self.alice).at(self.bob.kill()).start();
+        Pair { bob, ..self }
+    }
+
+    /// Sends files with these names and sizes in one message.
+    fn send<'a>(&self, files: impl IntoIterator<Item = (&'a str, usize)>) {
+        let paths: Vec<PathBuf> =
+            files.into_iter().map(|(name, bytes)| file(&self.alice, name, bytes).0).collect();
+        let mut args = vec!["send", "--to", "bob"];
+        args.extend(paths.iter().map(|path| str(path)));
+        self.alice.tell(&args);
+    }
+
+    fn moved(&self) -> Vec<String> {
+        names(&self.bob.home.path().join("moved"))
+    }
+
+    /// Waits until the sender has a receipt for each file, and the hook has moved a later file.
+    fn settle(&self, later: &str) {
+        wait_until("the receipts", || {
+            let all = self.alice.json("transfers");
+            let mut sent = all["sent"].as_array().unwrap().iter();
+            sent.all(|file| file["state"] == "received" || file["name"] == "stopped")
+        });
+        self.send([(later, 5)]);
+        wait_until("the later file", || self.moved().iter().any(|name| name.starts_with(later)));
+    }
+
+    /// The sent names of all files that have arrived, moved or not.
+    fn arrived(&self) -> Vec<String> {
+        let all = self.moved().into_iter().chain(names(&self.alice.home.path().join("inbox")));
+        let whole = all.filter(|name| !name.ends_with(".part"));
+        let mut all = Vec::from_iter(whole.map(|name| name.split('.').next().unwrap().to_owned()));
+        all.sort();
+        all
+    }
+}
+
+const TWELVE: [&str; 12] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"];
+
+#[test]
+#[ignore = "full: slow"]
+fn an_empty_file_arrives_with_the_rest_of_its_message() {
+    let pair = Pair::new(node("alice"));
+    pair.send([("empty", 0), ("full", 9)]);
+    pair.settle("x");
+    assert_eq!(pair.arrived(), ["empty", "full", "x"]);
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_crash_after_the_first_file_of_a_message_neither_repeats_nor_omits_a_file() {
+    let mut pair = Pair::new(node("alice"));
+    fs::write(pair.bob.home.path().join("armed"), "").unwrap();
+    pair.send(TWELVE.map(|name| (name, 3000)));
+    pair.bob.end();
+    let pair = pair.restarted();
+    pair.settle("x");
+    let pair = pair.restarted();
+    pair.settle("y");
+    assert_eq!(pair.arrived(), [&TWELVE[..], &["x", "y"]].concat());
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_message_that_was_half_downloaded_continues_and_its_hook_learns_the_sender() {
+    let pair = Pair::new(node("alice").set("pieces.upload_bytes_per_second=4194304"));
+    pair.send(TWELVE.map(|name| (name, MIB + 1)));
+    let inbox = pair.alice.home.path().join("inbox");
+    wait_until("a partial file", || !names(&inbox).is_empty());
+    let pair = pair.restarted();
+    pair.settle("x");
+    assert_eq!(pair.arrived(), [&TWELVE[..], &["x"]].concat());
+    assert!(pair.moved().iter().all(|name| name.contains(".named.")), "{:?}", pair.moved());
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_download_that_was_stopped_or_forgotten_does_not_begin_again() {
+    for words in [&["transfers", "--stop", "1"][..], &["forget", "stopped"]] {
+        let pair = Pair::new(node("alice").set("pieces.upload_bytes_per_second=1048576"));
+        pair.send([("stopped", 32 * MIB)]);
+        wait_transfer(&pair.bob, "a piece", |transfer| percent(transfer) > 0);
+        pair.bob.tell(words);
+        let pair = pair.restarted();
+        pair.settle("x");
+        let all = pair.bob.json("transfers");
+        assert_eq!(all["transfers"].as_array().unwrap().len(), 1, "{words:?}: {all:#}");
+    }
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn the_directory_of_a_received_message_does_not_come_back() {
+    let pair = Pair::new(node("alice"));
+    pair.settle("x");
+    let inbox = pair.alice.home.path().join("inbox");
+    fs::remove_dir_all(&inbox).unwrap();
+    let pair = pair.restarted();
+    pair.settle("y");
+    assert_eq!(pair.arrived(), ["x", "y"]);
+    assert_eq!(fs::read_dir(inbox).unwrap().count(), 1);
+}
