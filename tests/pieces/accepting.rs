@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::common::{Node, Setup, node, preloadable, wait_for_full_mesh, wait_until};
-use crate::pieces::files::{MIB, file, percent, str, wait_transfer};
+use crate::common::{Node, Setup, node, preloadable, text, wait_for_full_mesh, wait_until};
+use crate::pieces::files::{MIB, file, percent, share, str, wait_transfer};
 
 /// Moves each file to `moved`, marked if its sender is known. Kills the daemon if `armed` exists.
 const HOOK: &str = r#"[[hooks]]
@@ -146,4 +146,29 @@ fn the_directory_of_a_received_message_does_not_come_back() {
     pair.settle("y");
     assert_eq!(pair.arrived(), ["x", "y"]);
     assert_eq!(fs::read_dir(inbox).unwrap().count(), 1);
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_failed_download_is_retried_at_the_next_start_without_a_second_directory() {
+    let pair = Pair::new(node("alice"));
+    let (tree, inbox) = (pair.alice.home.path().join("tree"), pair.alice.home.path().join("inbox"));
+    fs::create_dir(&tree).unwrap();
+    fs::write(tree.join("a"), "1").unwrap();
+    fs::write(tree.join("b"), "2").unwrap();
+    fs::write(&inbox, "in the way").unwrap();
+    pair.alice.tell(&["send", str(&tree), "--to", "bob"]);
+    let sent = || pair.alice.json("transfers")["sent"][0].clone();
+    wait_until("the failure", || sent()["state"] == "failed");
+    // This answer comes once the failure is saved.
+    pair.bob.tell(&["forget", &share(&pair.bob, &file(&pair.bob, "other", 5).0)]);
+
+    // What a download leaves if the disk refuses one of its names.
+    let part = inbox.join(format!("alice-{}/tree", &text(&sent()["message"])[..8]));
+    fs::remove_file(&inbox).unwrap();
+    fs::create_dir_all(&part).unwrap();
+    fs::write(part.join("a"), "1").unwrap();
+    let pair = pair.restarted();
+    pair.settle("x");
+    assert_eq!(pair.arrived(), ["a", "b", "x"]);
 }

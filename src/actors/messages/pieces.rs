@@ -115,8 +115,8 @@ pub struct AcceptFile {
     /// The directory for the file, an absolute path.
     pub dir: PathBuf,
     pub sent_by: SentBy,
-    /// Whether an earlier run may have made this request. If the file no longer waits, the answer
-    /// is then None.
+    /// Whether an earlier run may have made this request. If the file was then received, declined
+    /// or stopped, the answer is None.
     pub is_earlier: bool,
 }
 

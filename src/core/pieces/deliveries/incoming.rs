@@ -182,10 +182,9 @@ impl Deliveries {
         attempt.sender = attempt.sender.or(sender);
     }
 
-    /// Whether a sent file is neither received, nor declined or stopped by the user.
-    pub fn is_awaited(&self, SentBy { peer, message }: SentBy, file: FileId) -> bool {
-        let outcome = self.ledger.get(&incoming(peer, file, message)).and_then(|one| one.outcome);
-        matches!(outcome, None | Some(DeliveryOutcome::Failed))
+    /// How the delivery of a sent file has ended, if it has.
+    pub fn outcome_of(&self, sent_by: SentBy, file: FileId) -> Option<DeliveryOutcome> {
+        self.ledger.get(&incoming(sent_by.peer, file, sent_by.message))?.outcome
     }
 
     /// Whether a download runs that the user has asked for.

@@ -170,25 +170,6 @@ fn a_file_is_received_only_when_its_download_is_done_and_waits_again_if_it_is_se
 }
 
 #[test]
-fn after_a_restart_only_an_unfinished_or_failed_download_is_awaited() {
-    let sent_by = |message| SentBy { peer: SENDER, message: [message; 16] };
-    for (phase, is_awaited) in [
-        (TransferPhase::Fetching, true),
-        (TransferPhase::Failed, true),
-        (TransferPhase::Stopped, false),
-        (TransferPhase::Done, false),
-    ] {
-        let mut pair = Pair::linked(true);
-        pair.send(1);
-        pair.receive(1);
-        pair.reach(phase);
-        let recipient = restarted(&mut pair.recipient, false);
-        assert_eq!(recipient.is_awaited(sent_by(1), FILE), is_awaited, "{phase:?}");
-        assert!(recipient.is_awaited(sent_by(2), FILE));
-    }
-}
-
-#[test]
 fn offers_and_receipts_reach_a_linked_peer_that_is_suspect() {
     let mut pair = Pair::linked(true);
     let mut suspect = View::clone(&view(true));
