@@ -172,3 +172,20 @@ fn a_failed_download_is_retried_at_the_next_start_without_a_second_directory() {
     pair.settle("x");
     assert_eq!(pair.arrived(), ["a", "b", "x"]);
 }
+
+#[test]
+#[ignore = "full: slow"]
+fn downloads_whose_directory_is_gone_begin_again_at_the_next_start() {
+    let pair = Pair::new(node("alice").set("pieces.upload_bytes_per_second=4194304"));
+    pair.send(TWELVE.map(|name| (name, MIB + 1)));
+    let inbox = pair.alice.home.path().join("inbox");
+    wait_until("some files", || names(&inbox).len() + pair.moved().len() >= 6);
+    let home = pair.bob.kill();
+    fs::rename(inbox, home.path().join("moved/inbox")).unwrap();
+    let pair = Pair { bob: recipient(&pair.alice).at(home).start(), ..pair };
+    pair.settle("x");
+    // A file that was taken away before its delivery was saved comes again.
+    let mut arrived = pair.arrived();
+    arrived.dedup();
+    assert_eq!(arrived, [&TWELVE[..], &["x"]].concat());
+}

@@ -149,20 +149,27 @@ fn is_pinned(row: &crate::messages::PeerRow, letter: &InLetter) -> bool {
 
 /// Downloads one file, and gives up if the file is larger than its ticket says.
 async fn get(mut ports: ParcelPorts, message: AcceptFile, sender: &str) {
-    let (file, bytes, dir) = (message.ticket.file, message.ticket.bytes, message.dir.clone());
-    let transfer = match ports.accept_file.send(message).await {
-        Ok(Ok(Some(transfer))) => transfer,
-        Ok(Err(refused)) => {
-            return log::warn!("cannot download {}: {}", file.short(), refused.why);
+    let Ticket { file, bytes, .. } = message.ticket;
+    // After a start, the first request may join a resumed download. Unlike a new one, that fails
+    // if its directory is gone.
+    let requests = if message.is_earlier { 2 } else { 1 };
+    for _ in 0..requests {
+        let transfer = match ports.accept_file.send(message.clone()).await {
+            Ok(Ok(Some(transfer))) => transfer,
+            Ok(Err(refused)) => {
+                return log::warn!("cannot download {}: {}", file.short(), refused.why);
+            }
+            Ok(Ok(None)) | Err(_) => return,
+        };
+        log::info!("downloading {} from {sender} to {}", file.short(), message.dir.display());
+        let Some(real) = real_bytes(&mut ports.pieces, transfer).await else { continue };
+        if real > bytes {
+            log::warn!("not downloading {}: it is larger than its ticket says", file.short());
+            // The transfer may have ended already.
+            let _ = ports.stop_transfer.send(StopTransfer { transfer }).await;
+            let _ = ports.forget.send(Forget { file }).await;
         }
-        Ok(Ok(None)) | Err(_) => return,
-    };
-    log::info!("downloading {} from {sender} to {}", file.short(), dir.display());
-    if real_bytes(&mut ports.pieces, transfer).await.is_some_and(|real| real > bytes) {
-        log::warn!("not downloading {}: it is larger than its ticket says", file.short());
-        // The transfer may have ended already.
-        let _ = ports.stop_transfer.send(StopTransfer { transfer }).await;
-        let _ = ports.forget.send(Forget { file }).await;
+        return;
     }
 }
 

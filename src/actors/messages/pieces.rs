@@ -108,7 +108,7 @@ pub struct GetFile {
 /// To the Exchange: download a sent file that no person has asked for.
 ///
 /// Unlike [`GetFile`], the request is not saved, because its caller must check the file's size.
-#[derive(Message)]
+#[derive(Clone, Message)]
 #[rtype(result = "Result<Option<TransferId>, Refused>")]
 pub struct AcceptFile {
     pub ticket: Ticket,
