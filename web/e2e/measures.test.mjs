@@ -146,10 +146,12 @@ test("1,000 nodes are painted in batches while they settle or are dragged, and n
     };
     requestAnimationFrame(tick);
     globalThis.shapes = 0;
+    globalThis.paintings = new Set();
     for (const name of ["stroke", "fill"]) {
       const paint = CanvasRenderingContext2D.prototype[name];
       CanvasRenderingContext2D.prototype[name] = function (...args) {
         globalThis.shapes += 1;
+        globalThis.paintings.add(last);
         paint.apply(this, args);
       };
     }
@@ -178,8 +180,9 @@ test("1,000 nodes are painted in batches while they settle or are dragged, and n
   await page.goto(link);
   await visit.tab("network");
   await until("a canvas draws", async () => (await page.locator("canvas.picture-canvas").count()) === 1, 20_000);
-  const settling = await frames("settling", () => pass(40));
-  assertBatched(settling);
+  await frames("settling", () => pass(40));
+  // A fast machine may have settled before those frames, so this counts from the first painting.
+  assertBatched(await page.evaluate(() => globalThis.shapes / globalThis.paintings.size));
   const { x, y, width, height } = await page.locator("#picture").boundingBox();
   const picture = async () => (await page.screenshot({ clip: { x, y, width, height: height - 100 } })).toString("base64");
   let before = "";
@@ -203,8 +206,9 @@ test("1,000 nodes are painted in batches while they settle or are dragged, and n
     }
   });
   await standsStill();
-  const resting = await frames("at rest", () => pass(120));
-  assert.ok(resting < settling / 2, `${resting} shapes in a frame at rest`);
+  // The links may be painted once more, a moment after the view has stopped.
+  const rest = () => frames("at rest", () => pass(120));
+  await until("nothing is painted at rest", async () => (await rest()) === 0, 20_000);
   await visit.shot("thousand");
   await visit.close();
 });

@@ -150,6 +150,7 @@ export class Picture {
   }
 
   find(found: ReadonlySet<string> | null): void {
+    if (!found && !this.scene.found) return;
     this.scene.found = found;
     this.#ask(true);
   }
