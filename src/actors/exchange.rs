@@ -36,7 +36,7 @@ use kith_store::unix_ms;
 use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 
-use self::deliveries::{DeliveryWork, is_downloaded};
+use self::deliveries::{DeliveryWork, recall_deliveries};
 pub use self::disk::FileWorkers;
 use self::disk::Progress;
 use self::holding_area::Holder;
@@ -148,8 +148,7 @@ pub struct ExchangeDriver {
 impl ExchangeDriver {
     pub fn new(ports: Ports, place: ExchangeSetup, settings: &Settings) -> ExchangeDriver {
         let store = &place.store;
-        let deliveries =
-            Deliveries::new(store.deliveries(), |peer, file| is_downloaded(store, peer, file));
+        let (deliveries, delivery_work) = recall_deliveries(store);
         let mut holder = Holder::default();
         holder.configure(settings, store);
         ExchangeDriver {
@@ -170,7 +169,7 @@ impl ExchangeDriver {
             closing: false,
             notices: Notices::default(),
             deliveries,
-            delivery_work: DeliveryWork::default(),
+            delivery_work,
             holder,
         }
     }
@@ -227,17 +226,17 @@ impl Exchange {
 
     /// Emits the event for a download that is verified and in its place.
     ///
-    /// It waits until the delivery is saved. Otherwise, a file that a hook has moved would be
+    /// Hooks wait until the delivery is saved. Otherwise, a file that a hook has moved would be
     /// downloaded again after a crash.
     fn report_received(&mut self, transfer: TransferId, ctx: &mut Context<Self>) {
         let mut rows = self.core.rows().into_iter().chain(self.core.local_rows(self.now()));
         let row = rows.find(|row| row.transfer == transfer);
         if let Some((get, row)) = self.gets.get(&transfer).filter(|get| !get.is_hold).zip(row) {
-            let hooks = &self.ports.hooks;
+            let hooks = self.ports.hooks.clone();
             let sender = get.sender.map(|sender| hooks.node(sender));
             let event = hooks::Event::file_received(sender.as_ref(), &get.path, row.bytes);
-            let saved = timeout(queue::LEFT_WITHIN, self.deliveries_saved()).into_actor(self);
-            ctx.spawn(saved.map(|_, exchange, _| exchange.ports.hooks.emit(event)));
+            let saved = timeout(queue::LEFT_WITHIN, self.deliveries_saved());
+            ctx.spawn(hooks.emit_after(event, saved).into_actor(self));
         }
     }
 

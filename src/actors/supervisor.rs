@@ -46,7 +46,7 @@ use super::port_mapper::PortMapper;
 use super::presence;
 use super::send::{send_unbounded, to};
 use super::signals::signals;
-use crate::hooks::Dispatcher;
+use crate::hooks::{Dispatcher, Gate};
 
 /// Maximum time for links to send their last frames.
 const FLUSH: Duration = Duration::from_secs(2);
@@ -94,6 +94,8 @@ pub struct Supervisor {
     threads: Threads,
     /// Outlives the generations, so that a failure of other actors loses no queued event.
     hooks: Dispatcher,
+    /// Holds the events of the last run until their commands can reach the API, or it has failed.
+    resumed_hooks: Option<Gate>,
     generation: u64,
     actors: Option<Generation>,
     listener: Option<Addr<Listener>>,
@@ -145,6 +147,7 @@ impl Supervisor {
         let state_dir = boot.loaded.state_dir.clone();
         Supervisor {
             hooks: Dispatcher::new(boot.view.subscribe(), boot.alarms.clone(), state_dir),
+            resumed_hooks: None,
             boot,
             threads: Threads::start(),
             generation: 0,
@@ -369,6 +372,7 @@ impl Actor for Supervisor {
 
     fn started(&mut self, ctx: &mut Context<Self>) {
         self.hooks.configure(self.boot.loaded.hooks.clone());
+        self.resumed_hooks = Some(self.hooks.resume());
         self.advise_if_alone(ctx);
         self.build(ctx);
         self.follow_member_list(ctx);
@@ -401,6 +405,9 @@ impl Handler<Exited> for Supervisor {
                 send_unbounded(&to(&ctx.address()), Flushed);
             }
             return;
+        }
+        if matches!(child, Child::Control) {
+            self.resumed_hooks = None;
         }
         match child {
             // Control is the last actor to end.

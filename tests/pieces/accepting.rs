@@ -6,11 +6,13 @@ use std::path::{Path, PathBuf};
 use crate::common::{Node, Setup, node, preloadable, text, wait_for_full_mesh, wait_until};
 use crate::pieces::files::{MIB, file, percent, share, str, wait_transfer};
 
-/// Moves each file to `moved`, marked if its sender is known. Kills the daemon if `armed` exists.
+/// Moves each file to `moved`, marked if its sender is known. Kills the daemon if `armed` exists,
+/// and waits while `busy` exists.
 const HOOK: &str = r#"[[hooks]]
 event = 'file-received'
 command = '''mv "$KITH_FILE_PATH" "moved/${KITH_FILE_PATH##*/}.${KITH_NODE_ID:+named}.$$"
-if rm armed; then kill -9 $PPID; fi'''"#;
+if rm armed; then kill -9 $PPID; fi
+while [ -e busy ] && kill -0 $PPID; do sleep 0.05; done'''"#;
 
 /// A sender, and a recipient with a slow disk.
 struct Pair {
@@ -61,13 +63,17 @@ impl Pair {
         names(&self.bob.home.path().join("moved"))
     }
 
-    /// Waits until the sender has a receipt for each file, and the hook has moved a later file.
-    fn settle(&self, later: &str) {
+    fn wait_for_receipts(&self) {
         wait_until("the receipts", || {
             let all = self.alice.json("transfers");
             let mut sent = all["sent"].as_array().unwrap().iter();
             sent.all(|file| file["state"] == "received" || file["name"] == "stopped")
         });
+    }
+
+    /// Waits until the sender has a receipt for each file, and the hook has moved a later file.
+    fn settle(&self, later: &str) {
+        self.wait_for_receipts();
         self.send([(later, 5)]);
         wait_until("the later file", || self.moved().iter().any(|name| name.starts_with(later)));
     }
@@ -105,6 +111,29 @@ fn a_crash_after_the_first_file_of_a_message_neither_repeats_nor_omits_a_file() 
     let pair = pair.restarted();
     pair.settle("y");
     assert_eq!(pair.arrived(), [&TWELVE[..], &["x", "y"]].concat());
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn the_files_that_wait_for_a_hook_get_one_run_each_after_two_crashes() {
+    let pair = Pair::new(node("alice"));
+    let busy = pair.bob.home.path().join("busy");
+    fs::write(&busy, "").unwrap();
+    pair.send(TWELVE.map(|name| (name, 3000)));
+    pair.wait_for_receipts();
+    let queue = pair.bob.state.join("hook-queue");
+    wait_until("the first run", || pair.moved().len() == 1 && names(&queue).len() == 11);
+    // This answer comes once the deliveries are saved.
+    pair.bob.tell(&["forget", &share(&pair.bob, &file(&pair.bob, "other", 5).0)]);
+    let pair = pair.restarted();
+    wait_until("the second run", || pair.moved().len() == 2);
+    let home = pair.bob.kill();
+    fs::remove_file(busy).unwrap();
+    let pair = Pair { bob: recipient(&pair.alice).at(home).start(), ..pair };
+    pair.settle("x");
+    assert_eq!(pair.arrived(), [&TWELVE[..], &["x"]].concat());
+    assert_eq!(pair.moved().iter().filter(|name| name.contains(".named.")).count(), 13);
+    wait_until("11 runs", || pair.bob.json("hooks")["hooks"][0]["runs"] == 11);
 }
 
 #[test]

@@ -52,8 +52,24 @@ pub(super) struct DeliveryWork {
     askers: Vec<oneshot::Sender<()>>,
 }
 
+/// Continues with the saved records. What a crash has left open is saved at once, because the hooks
+/// that it has cut off may move the files that prove it.
+pub(super) fn recall_deliveries(store: &PieceStore) -> (Deliveries, DeliveryWork) {
+    let mut deliveries =
+        Deliveries::new(store.deliveries(), |peer, file| is_downloaded(store, peer, file));
+    let mut work = DeliveryWork::default();
+    let changes = deliveries.take_unsaved();
+    if !changes.is_empty()
+        && let Err(error) = store.save_deliveries(&changes)
+    {
+        log::error!("cannot save the state of sent files: {error}");
+        work.failed.extend(changes);
+    }
+    (deliveries, work)
+}
+
 /// Whether this node has a complete download of a file, and a peer may know that.
-pub(super) fn is_downloaded(store: &PieceStore, peer: &NodeId, file: &FileId) -> bool {
+fn is_downloaded(store: &PieceStore, peer: &NodeId, file: &FileId) -> bool {
     let audience = store.audience_of(file);
     store.is_whole(file)
         && store.path_of(file).is_some_and(|path| !is_in_holding_area(file, &path))

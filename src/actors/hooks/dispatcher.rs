@@ -1,6 +1,7 @@
 //! Delivers events to hooks and subscribers. Emitting an event never waits for either.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -16,10 +17,11 @@ use kith_settings::{DEFAULT_HOLD, Hook};
 use kith_text::program::KITH;
 use tokio::sync::{Notify, broadcast, oneshot, watch};
 
+use super::backlog::{Backlog, fingerprint};
 use super::filter::{admits_replica, matches, tested_event};
 use super::process::Process;
 use super::sample::sample;
-use super::worker::{Task, Worker};
+use super::worker::{Gate, Task, Worker};
 use super::{Event, EventKind, NodeRef, Run};
 use crate::alarms::{Alarms, Topic};
 
@@ -69,6 +71,7 @@ struct State {
     replicas: BTreeSet<NodeId>,
     workers: Vec<Worker>,
     last_id: u64,
+    backlog: Backlog,
     /// The commands that are running, including those of removed hooks.
     running: Vec<ProcessGroup>,
     /// The thread that starts and watches commands. It exists only once a hook has been configured.
@@ -98,8 +101,9 @@ impl Dispatcher {
         alarms: Alarms,
         state_dir: Option<PathBuf>,
     ) -> Dispatcher {
+        let backlog = Backlog::of(state_dir.as_deref());
         Dispatcher(Arc::new(Shared {
-            state: Mutex::default(),
+            state: Mutex::new(State { backlog, ..State::default() }),
             subscribers: broadcast::Sender::new(BACKLOG_MAX),
             changed: Notify::new(),
             view,
@@ -131,9 +135,38 @@ impl Dispatcher {
             state.workers.push(worker);
             state.thread.get_or_insert_with(Arbiter::new);
         }
-        old.iter().for_each(log_discarded);
+        for mut worker in old {
+            log_discarded(&worker.hook, worker.queued());
+            worker.clear().into_iter().for_each(|key| state.backlog.discard(key));
+        }
         self.update_alarm(&state);
         self.0.changed.notify_one();
+    }
+
+    /// Queues the events that the last run has left for the configured hooks. This reads the disk,
+    /// and must come before the first new event.
+    pub fn resume(&self) -> Gate {
+        let gate = Gate::default();
+        let mut state = self.state();
+        let State { workers, thread, backlog, .. } = &mut *state;
+        for (key, event) in backlog.load() {
+            let worker = workers.iter_mut().find(|worker| {
+                let hook = &worker.hook;
+                fingerprint(hook) == key.hook && matches(hook, &event) && worker.has_room()
+            });
+            let Some(worker) = worker else {
+                log::warn!("discarding a {} event, because its hook has changed", event.event);
+                backlog.discard(key);
+                continue;
+            };
+            // A disabled hook gets its events at a later start.
+            if worker.hook.disabled.is_none()
+                && worker.push(Task::new(Arc::new(event), Some(key), Some(&gate)))
+            {
+                self.start(thread.as_ref(), worker.id);
+            }
+        }
+        gate
     }
 
     /// Follows the member list.
@@ -168,6 +201,15 @@ impl Dispatcher {
         self.deliver(event, None);
     }
 
+    /// Queues an event at once, but lets nobody act on it before `ready` has ended.
+    pub async fn emit_after(self, event: Event, ready: impl Future) {
+        let event = self.with_tags(event);
+        let gate = Gate::default();
+        self.queue(&event, None, Some(&gate));
+        ready.await;
+        self.tell_subscribers(&event);
+    }
+
     /// Reports an event to those with this hold time.
     pub fn emit_held(&self, event: Event, hold: Duration) {
         self.deliver(event, Some(hold));
@@ -192,7 +234,7 @@ impl Dispatcher {
         let State { workers, thread, .. } = &mut *state;
         let mut enabled = workers.iter_mut().filter(|worker| worker.hook.disabled.is_none());
         if let Some(worker) = enabled.find(|worker| worker.hook.handler().as_ref() == Some(handler))
-            && worker.push(event, Some(reply))
+            && worker.push(Task::with_reply(event, reply))
         {
             self.start(thread.as_ref(), worker.id);
         }
@@ -219,17 +261,25 @@ impl Dispatcher {
         if hold.is_none() || hold == self.holds().first().copied() {
             self.tell_subscribers(&event);
         }
+        self.queue(&event, hold, None);
+    }
+
+    fn queue(&self, event: &Arc<Event>, hold: Option<Duration>, gate: Option<&Gate>) {
         let mut state = self.state();
-        let State { workers, thread, replicas, .. } = &mut *state;
+        let State { workers, thread, replicas, backlog, .. } = &mut *state;
         let node = event.node_id.as_deref().and_then(|id| id.parse::<NodeId>().ok());
         let is_of_replica = node.is_some_and(|id| replicas.contains(&id));
         for worker in workers {
             let hook = &worker.hook;
             let is_for_hook = hook.disabled.is_none()
                 && hold.is_none_or(|hold| hold == hook.hold)
-                && matches(hook, &event)
-                && (!is_of_replica || admits_replica(hook, &event));
-            if is_for_hook && worker.push(event.clone(), None) {
+                && matches(hook, event)
+                && (!is_of_replica || admits_replica(hook, event));
+            if !is_for_hook {
+                continue;
+            }
+            let stored = if worker.has_room() { backlog.add(hook, event) } else { None };
+            if worker.push(Task::new(event.clone(), stored, gate)) {
                 self.start(thread.as_ref(), worker.id);
             }
         }
@@ -276,7 +326,7 @@ impl Dispatcher {
                 Err("other events are waiting for the hook".to_owned())
             } else {
                 let (reply, run) = oneshot::channel();
-                if worker.push(Arc::new(sample(event, &hook)), Some(reply)) {
+                if worker.push(Task::with_reply(Arc::new(sample(event, &hook)), reply)) {
                     self.start(thread.as_ref(), worker.id);
                 }
                 Ok(run)
@@ -286,11 +336,15 @@ impl Dispatcher {
         tests
     }
 
-    /// Discards all hooks, and sends SIGTERM to their commands.
+    /// Sends SIGTERM to the commands, and starts no more. Events are still stored for the next run.
     pub fn stop(&self) {
         let mut state = self.state();
         state.stopped = true;
-        state.workers.drain(..).for_each(|worker| log_discarded(&worker));
+        for worker in &mut state.workers {
+            let queued = worker.queued();
+            let stored = worker.clear().len();
+            log_discarded(&worker.hook, queued - stored);
+        }
         state.running.iter().for_each(ProcessGroup::terminate);
     }
 
@@ -311,7 +365,11 @@ impl Dispatcher {
     /// Runs a hook for each event in its queue.
     async fn work(self, id: u64) {
         while let Some((hook, mut task)) = self.next_task(id) {
-            let run = match Process::start(&hook, &task.event, self.0.state_dir.as_deref()) {
+            task.pass_gate().await;
+            if self.state().stopped {
+                continue;
+            }
+            let run = match self.start_command(id, &hook, &task).await {
                 Ok(process) => self.supervise(process).await,
                 Err(error) => Run::not_run(task.event.event, error.to_string()),
             };
@@ -321,6 +379,19 @@ impl Dispatcher {
                 let _ = reply.send(run);
             }
         }
+    }
+
+    async fn start_command(&self, id: u64, hook: &Hook, task: &Task) -> io::Result<Process> {
+        if let Some(key) = task.stored {
+            let removed = self.state().backlog.take(key);
+            removed.await.map_err(|error| {
+                io::Error::other(format!("cannot remove its event from the disk: {error}"))
+            })?;
+        }
+        if self.state().worker(id).is_none() {
+            return Err(io::Error::other("the hook was removed"));
+        }
+        Process::start(hook, &task.event, self.0.state_dir.as_deref())
     }
 
     fn next_task(&self, id: u64) -> Option<(Hook, Task)> {
@@ -348,7 +419,10 @@ impl Dispatcher {
 
     fn record(&self, id: u64, task: &Task, run: &Run) {
         let mut state = self.state();
-        if let Some(worker) = state.worker(id) {
+        // A command that the stop has ended is no failure.
+        if !state.stopped
+            && let Some(worker) = state.worker(id)
+        {
             worker.record(task, run);
         }
         self.update_alarm(&state);
@@ -395,8 +469,8 @@ fn status(worker: &Worker) -> HookStatus {
     }
 }
 
-fn log_discarded(worker: &Worker) {
-    if worker.queued() > 0 {
-        log::warn!("hook {}: discarding {} queued events", worker.hook.name, worker.queued());
+fn log_discarded(hook: &Hook, events: usize) {
+    if events > 0 {
+        log::warn!("hook {}: discarding {events} queued events", hook.name);
     }
 }

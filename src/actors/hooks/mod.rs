@@ -4,6 +4,7 @@
 //! every hook that matches. [`presence`], [`devices`], [`broadcasts`] and [`folders`] decide which
 //! changes are worth an event.
 
+mod backlog;
 pub mod broadcasts;
 pub mod devices;
 mod dispatcher;
@@ -21,6 +22,7 @@ pub use dispatcher::{Dispatcher, HookStatus, TestRun};
 pub use event::{Event, FolderRef, MessageText, NodeRef, ProblemRef};
 pub use kith_settings::EventKind;
 pub use process::{Run, RunOutcome};
+pub use worker::Gate;
 
 // Former names.
 pub use self::RunOutcome as Outcome;

@@ -1,5 +1,7 @@
 //! The dispatcher with real commands.
 
+mod restarts;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -210,7 +212,7 @@ fn drops_stay_visible_until_a_later_event_succeeds() {
         Run { outcome: RunOutcome::Exited(0), ..Run::not_run(event.event, String::new()) };
     for (events, visible) in [(QUEUE_MAX + 1, true), (1, false)] {
         for _ in 0..events {
-            worker.push(event.clone(), None);
+            worker.push(worker::Task::new(event.clone(), None, None));
         }
         while let Some(task) = worker.pop() {
             worker.record(&task, &success);

@@ -4,20 +4,47 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use kith_settings::Hook;
-use tokio::sync::oneshot;
+use kith_store::hook_queue::QueueKey;
+use tokio::sync::{oneshot, watch};
 
 use super::{Event, EventKind, Run};
 
 /// Maximum number of events that wait for one hook.
 pub(super) const QUEUE_MAX: usize = 1000;
 
+/// Keeps the hooks of some events from starting, until it is dropped.
+#[derive(Default)]
+pub struct Gate(watch::Sender<()>);
+
 /// An event that waits for a hook.
 pub(super) struct Task {
     pub event: Arc<Event>,
     /// Who waits for the result of a test or a query.
     pub reply: Option<oneshot::Sender<Run>>,
+    /// Where the event is stored for the next start.
+    pub stored: Option<QueueKey>,
+    gate: Option<watch::Receiver<()>>,
     /// Whether the hook was idle when the event came.
     found_idle: bool,
+}
+
+impl Task {
+    pub fn new(event: Arc<Event>, stored: Option<QueueKey>, gate: Option<&Gate>) -> Task {
+        let gate = gate.map(|gate| gate.0.subscribe());
+        Task { event, reply: None, stored, gate, found_idle: false }
+    }
+
+    /// A test or a query.
+    pub fn with_reply(event: Arc<Event>, reply: oneshot::Sender<Run>) -> Task {
+        Task { reply: Some(reply), ..Task::new(event, None, None) }
+    }
+
+    pub async fn pass_gate(&mut self) {
+        if let Some(gate) = &mut self.gate {
+            // Nothing is ever sent, so this ends with an error once the gate is dropped.
+            let _ = gate.changed().await;
+        }
+    }
 }
 
 pub(super) struct Worker {
@@ -69,9 +96,13 @@ impl Worker {
         self.queue.len()
     }
 
+    pub fn has_room(&self) -> bool {
+        self.queue.len() < QUEUE_MAX
+    }
+
     /// Queues an event, or drops it if the queue is full. Returns whether a task must be started for the queue.
-    pub fn push(&mut self, event: Arc<Event>, reply: Option<oneshot::Sender<Run>>) -> bool {
-        if self.queue.len() >= QUEUE_MAX {
+    pub fn push(&mut self, task: Task) -> bool {
+        if !self.has_room() {
             if self.recent_drops == 0 {
                 log::warn!("hook {} is too slow; dropping new events", self.hook.name);
             }
@@ -80,7 +111,7 @@ impl Worker {
             return false;
         }
         let found_idle = !std::mem::replace(&mut self.busy, true);
-        self.queue.push_back(Task { event, reply, found_idle });
+        self.queue.push_back(Task { found_idle, ..task });
         found_idle
     }
 
@@ -89,6 +120,11 @@ impl Worker {
         let task = self.queue.pop_front();
         self.busy = task.is_some();
         task
+    }
+
+    /// Empties the queue, and returns where its events are stored.
+    pub fn clear(&mut self) -> Vec<QueueKey> {
+        self.queue.drain(..).filter_map(|task| task.stored).collect()
     }
 
     /// Records a run. A failed test raises no problem, because the sample's files do not exist.

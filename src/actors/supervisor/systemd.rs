@@ -155,6 +155,7 @@ impl Handler<Answers> for Supervisor {
     type Result = ();
 
     fn handle(&mut self, _: Answers, _: &mut Context<Self>) {
+        self.resumed_hooks = None;
         if let Some(systemd) = &self.systemd
             && !self.stopping
         {
