@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use actix::{Context, Handler, ResponseFuture};
 use futures_util::future::{OptionFuture, join, join3};
 use kith_pieces::Audience;
-use kith_pieces::deliveries::{DeliveryOutcome, DownloadOrigin};
+use kith_pieces::deliveries::{AutomaticDownload, DownloadOrigin};
 use kith_pieces::event::{Event, TransferId};
 use kith_pieces::ticket::Ticket;
 use kith_store::pieces::{DownloadTarget, PieceStore};
@@ -82,11 +82,10 @@ impl Handler<AcceptFile> for Exchange {
 
     fn handle(&mut self, message: AcceptFile, ctx: &mut Context<Self>) -> Self::Result {
         let AcceptFile { ticket, dir, sent_by, is_earlier } = message;
-        let rename = match self.deliveries.outcome_of(sent_by, ticket.file).filter(|_| is_earlier) {
-            None => true,
-            // A directory may be in place without some files. Each start would add a copy of it.
-            Some(DeliveryOutcome::Failed) => false,
-            Some(_) => return Ok(None),
+        let rename = match self.deliveries.automatic_download(sent_by, ticket.file, is_earlier) {
+            AutomaticDownload::Begin => true,
+            AutomaticDownload::Retry => false,
+            AutomaticDownload::Skip => return Ok(None),
         };
         let target = DownloadTarget { path: dir, directory: true, force: false, rename };
         self.begin(ticket, target, DownloadOrigin::Message(sent_by), false, ctx).map(Some)

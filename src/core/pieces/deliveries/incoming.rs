@@ -37,6 +37,18 @@ pub enum DownloadOrigin {
     Resumed,
 }
 
+/// What becomes of a sent file that the settings allow to download without asking a person.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AutomaticDownload {
+    /// It is downloaded, under another name if its own is taken.
+    Begin,
+    /// It is downloaded under its own name only. A directory may be in place without some files,
+    /// and each start would add a copy of it.
+    Retry,
+    /// It was received, declined or stopped.
+    Skip,
+}
+
 /// A running download.
 #[derive(Debug)]
 pub(super) struct Attempt {
@@ -182,9 +194,19 @@ impl Deliveries {
         attempt.sender = attempt.sender.or(sender);
     }
 
-    /// How the delivery of a sent file has ended, if it has.
-    pub fn outcome_of(&self, sent_by: SentBy, file: FileId) -> Option<DeliveryOutcome> {
-        self.ledger.get(&incoming(sent_by.peer, file, sent_by.message))?.outcome
+    /// Decides on a sent file. `is_earlier`: whether its message arrived in an earlier run.
+    pub fn automatic_download(
+        &self,
+        SentBy { peer, message }: SentBy,
+        file: FileId,
+        is_earlier: bool,
+    ) -> AutomaticDownload {
+        let record = self.ledger.get(&incoming(peer, file, message)).filter(|_| is_earlier);
+        match record.and_then(|record| record.outcome) {
+            None => AutomaticDownload::Begin,
+            Some(DeliveryOutcome::Failed) => AutomaticDownload::Retry,
+            Some(_) => AutomaticDownload::Skip,
+        }
     }
 
     /// Whether a download runs that the user has asked for.

@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub use holding_area::{HoldPlan, HoldingArea, InboxTicket, LocalCopy};
-pub use incoming::{DownloadOrigin, SentBy};
+pub use incoming::{AutomaticDownload, DownloadOrigin, SentBy};
 use kith_mesh::NodeId;
 use kith_mesh::record::{DELIVERIES, HOLDS};
 use kith_mesh::token_bucket::TokenBucket;

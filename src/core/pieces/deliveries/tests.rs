@@ -257,6 +257,25 @@ fn the_sender_hears_of_failed_stopped_and_declined_downloads() {
 }
 
 #[test]
+fn after_a_start_only_an_unfinished_or_failed_file_is_downloaded_automatically() {
+    for (phase, decision) in [
+        (TransferPhase::Fetching, AutomaticDownload::Begin),
+        (TransferPhase::Failed, AutomaticDownload::Retry),
+        (TransferPhase::Stopped, AutomaticDownload::Skip),
+        (TransferPhase::Done, AutomaticDownload::Skip),
+    ] {
+        let mut pair = Pair::linked(true);
+        pair.send(1);
+        pair.receive(1);
+        pair.reach(phase);
+        let recipient = restarted(&mut pair.recipient, false);
+        let sent_by = SentBy { peer: SENDER, message: [1; 16] };
+        assert_eq!(recipient.automatic_download(sent_by, FILE, true), decision);
+        assert_eq!(recipient.automatic_download(sent_by, FILE, false), AutomaticDownload::Begin);
+    }
+}
+
+#[test]
 fn an_old_sender_gets_no_frames_and_is_not_waited_for_while_it_is_linked() {
     let mut pair = Pair::linked(false);
     pair.receive(1);
