@@ -48,7 +48,7 @@ use super::gathering::Gathering;
 use super::messages::PiecesView;
 use super::notices::Notices;
 use super::policy;
-use crate::hooks::{self, Dispatcher};
+use crate::hooks::{self, Dispatcher, StopDelay};
 
 /// Minimum interval between two updates of the view.
 const SHOW_EVERY: Duration = Duration::from_millis(100);
@@ -102,6 +102,8 @@ struct Get {
     queued: Option<Ticket>,
     /// Whether it goes to the holding area, which people do not see.
     is_hold: bool,
+    /// Set from when the file is in its place until its event is queued.
+    unreported: Option<StopDelay>,
 }
 
 /// A `share` that was requested.
@@ -229,6 +231,7 @@ impl Exchange {
     /// Hooks wait until the delivery is saved. Otherwise, a file that a hook has moved would be
     /// downloaded again after a crash.
     fn report_received(&mut self, transfer: TransferId, ctx: &mut Context<Self>) {
+        let _delay = self.gets.get_mut(&transfer).and_then(|get| get.unreported.take());
         let mut rows = self.core.rows().into_iter().chain(self.core.local_rows(self.now()));
         let row = rows.find(|row| row.transfer == transfer);
         if let Some((get, row)) = self.gets.get(&transfer).filter(|get| !get.is_hold).zip(row) {

@@ -432,10 +432,11 @@ impl Handler<Flushed> for Supervisor {
         log::info!("stopping: links closed, {} left", self.connections.len());
         let disk = actors.disk();
         let port_closed = self.close_port();
+        let hooks = self.hooks.clone();
         let stopped = async move {
             // The Disk answers after the last save.
             let _ = disk.send(Stop).await;
-            port_closed.await;
+            tokio::join!(port_closed, hooks.finish());
         };
         let control = self.control.take();
         ctx.spawn(stopped.into_actor(self).map(move |(), _, ctx| {

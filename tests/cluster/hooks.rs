@@ -163,19 +163,20 @@ fn messages_and_files_are_reported_once_and_stay_unread() {
 
 #[test]
 #[ignore = "full: slow"]
-fn the_messages_that_wait_for_a_hook_outlast_a_stop_and_their_commands_reach_the_daemon() {
+fn the_files_that_wait_for_a_hook_outlast_a_stop_and_their_commands_reach_the_daemon() {
     let kith = env!("CARGO_BIN_EXE_kith");
     let command = format!("\"{kith}\" hooks && cat >> events; [ -e go ] || sleep 600");
-    let config = format!("[[hooks]]\nevent = 'message-received'\ncommand = '''{command}'''\n");
+    let config = format!("[[hooks]]\nevent = 'file-received'\ncommand = '''{command}'''\n");
     let alice = start_with(node("alice"), &config);
     let bob = node("bob").joins(alice.addr).start();
     let nodes = [alice, bob];
     wait_for_full_mesh(&nodes);
     let [mut alice, bob] = nodes;
-    for text in ["1", "2", "3"] {
-        bob.tell(&["push", "--to", "alice", "--msg", text]);
+    for name in ["1", "22", "333"] {
+        fs::write(path(&bob, name), name).unwrap();
+        alice.tell(&["get", bob.tell(&["share", name]).trim(), "--out", name]);
     }
-    wait_for(&alice, "message-received");
+    wait_for(&alice, "file-received");
     wait_until("the queue", || alice.json("hooks")["hooks"][0]["queued"] == 2);
     alice.signal("TERM");
     assert!(alice.end().success());
@@ -184,9 +185,8 @@ fn the_messages_that_wait_for_a_hook_outlast_a_stop_and_their_commands_reach_the
     fs::write(path(&alice, "go"), "").unwrap();
     let alice = start_at(node("alice"), alice.home.clone());
     wait_until("the other runs", || alice.json("hooks")["hooks"][0]["runs"] == 2);
-    let seen = recorded(&alice).into_iter();
-    let seen = seen.map(|event| text(&event["node_name"]) + &text(&event["message_text"]));
-    assert_eq!(Vec::from_iter(seen), ["bob1", "bob2", "bob3"]);
+    let sizes = recorded(&alice).into_iter().map(|event| event["file_bytes"].clone());
+    assert_eq!(Vec::from_iter(sizes), [1, 2, 3]);
 }
 
 #[test]

@@ -115,6 +115,24 @@ fn a_crash_after_the_first_file_of_a_message_neither_repeats_nor_omits_a_file() 
 
 #[test]
 #[ignore = "full: slow"]
+fn a_stop_while_files_are_being_placed_leaves_none_without_its_hook() {
+    let mut pair = Pair::new(node("alice"));
+    let names = Vec::from_iter((0..60).map(|number| format!("f{number:02}")));
+    pair.send(names.iter().map(|name| (name.as_str(), 3000)));
+    for _ in 0..3 {
+        let before = pair.arrived().len();
+        wait_until("another file", || pair.arrived().len() > before || before == names.len());
+        pair.bob.signal("TERM");
+        assert!(pair.bob.end().success());
+        pair = pair.restarted();
+    }
+    pair.settle("x");
+    assert_eq!(pair.arrived(), [names, vec!["x".into()]].concat());
+    assert_eq!(pair.moved().len(), 61);
+}
+
+#[test]
+#[ignore = "full: slow"]
 fn the_files_that_wait_for_a_hook_get_one_run_each_after_two_crashes() {
     let pair = Pair::new(node("alice"));
     let busy = pair.bob.home.path().join("busy");

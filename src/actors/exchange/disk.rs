@@ -18,6 +18,7 @@ use tokio::sync::oneshot;
 
 use super::super::worker::Workers;
 use super::{Exchange, Get};
+use crate::hooks::StopDelay;
 
 /// How often idle files are closed.
 const IDLE: Duration = Duration::from_secs(10);
@@ -160,13 +161,16 @@ impl Exchange {
             let progress = |done, total| progress.update(done, total);
             (store.get_here(&file, &target, &progress, &mut left_out), left_out)
         };
-        self.ports.files.long.run(ctx, call, move |exchange, (answer, left_out), ctx| {
+        let call = self.unless_exiting(call);
+        self.ports.files.long.run(ctx, call, move |exchange, answer, ctx| {
+            let Some((delay, (answer, left_out))) = answer else { return };
             exchange.hashed_so_far(transfer, ctx);
             let Some(get) = exchange.gets.get_mut(&transfer) else { return };
             let result = match answer {
                 Ok(Some((path, known))) => {
                     get.left_out = left_out;
                     get.path = path;
+                    get.unreported = Some(delay);
                     Ok(Some(known))
                 }
                 Ok(None) if get.is_over() => Err("stopped".into()),
@@ -356,17 +360,29 @@ impl Exchange {
         });
     }
 
+    /// Wraps a call that puts a file in its place. A stop waits for its event, or else leaves the call
+    /// to the next start.
+    fn unless_exiting<T, F: FnOnce(&PieceStore) -> T>(
+        &self,
+        call: F,
+    ) -> impl FnOnce(&PieceStore) -> Option<(StopDelay, T)> + use<T, F> {
+        let hooks = self.ports.hooks.clone();
+        move |store| hooks.delay_stop().map(|delay| (delay, call(store)))
+    }
+
     pub(super) fn finish(&mut self, transfer: TransferId, ctx: &mut Context<Self>) {
         let Some(download) = self.download_of(transfer) else { return };
         let finished = Arc::clone(&download);
-        let call = move |_: &PieceStore| download.finish();
+        let call = self.unless_exiting(move |_| download.finish());
         self.ports.files.sync.run(ctx, call, move |exchange, answer, ctx| {
+            let Some((delay, answer)) = answer else { return };
             let event = match answer {
                 Ok(path) => {
                     log::info!("{} is verified and complete", path.display());
                     if let Some(get) = exchange.gets.get_mut(&transfer) {
                         get.path = path;
                         get.download = None;
+                        get.unreported = Some(delay);
                         let missing = finished.missing_links();
                         get.left_out.extend(missing);
                     }
@@ -497,6 +513,7 @@ impl Get {
             sender: None,
             queued: None,
             is_hold: false,
+            unreported: None,
         }
     }
 

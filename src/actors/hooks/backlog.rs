@@ -1,7 +1,8 @@
-//! Keeps the events of received files and messages on disk until their hooks start.
+//! Keeps the events of received files on disk until their hooks start.
 //!
 //! Nothing repeats these events, so a stop must not lose them. An event is removed before its
 //! command starts, because a command that restarts kith would otherwise run at every start.
+//! The events of messages are not kept, because their text would outlast a deletion.
 
 use std::io;
 use std::path::Path;
@@ -58,7 +59,7 @@ impl Backlog {
 
     /// Stores an event for a hook soon, if events of its type are kept.
     pub fn add(&mut self, hook: &Hook, event: &Arc<Event>) -> Option<QueueKey> {
-        if !matches!(event.event, EventKind::FileReceived | EventKind::MessageReceived) {
+        if event.event != EventKind::FileReceived {
             return None;
         }
         self.last_number = self.last_number.wrapping_add(1);
@@ -93,6 +94,15 @@ impl Backlog {
                 log::warn!("cannot remove an event that waited for a hook: {error}");
             }
         });
+    }
+
+    /// The receiver wakes once the changes so far are made.
+    pub fn written(&self) -> oneshot::Receiver<()> {
+        let (waiter, written) = oneshot::channel();
+        if let Some(thread) = &self.thread {
+            thread.spawn_fn(move || drop(waiter));
+        }
+        written
     }
 
     /// Returns whether the change will be tried.

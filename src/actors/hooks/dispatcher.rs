@@ -1,6 +1,6 @@
 //! Delivers events to hooks and subscribers. Emitting an event never waits for either.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -12,14 +12,15 @@ use kith_mesh::NodeId;
 use kith_mesh::access::Access;
 use kith_mesh::query::{QueryAnswer, QueryHandler};
 use kith_mesh::view::View;
-use kith_os::job::ProcessGroup;
 use kith_settings::{DEFAULT_HOLD, Hook};
 use kith_text::program::KITH;
 use tokio::sync::{Notify, broadcast, oneshot, watch};
+use tokio::time::timeout;
 
 use super::backlog::{Backlog, fingerprint};
 use super::filter::{admits_replica, matches, tested_event};
 use super::process::Process;
+use super::running::{Running, StopDelay};
 use super::sample::sample;
 use super::worker::{Gate, Task, Worker};
 use super::{Event, EventKind, NodeRef, Run};
@@ -29,6 +30,8 @@ use crate::alarms::{Alarms, Topic};
 const BACKLOG_MAX: usize = 1024;
 /// Maximum number of hooks that the alarm names.
 const PROBLEMS_NAMED: usize = 3;
+/// Maximum time for each step of [`Dispatcher::finish`].
+const GRACE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug)]
 pub struct HookStatus {
@@ -72,8 +75,7 @@ struct State {
     workers: Vec<Worker>,
     last_id: u64,
     backlog: Backlog,
-    /// The commands that are running, including those of removed hooks.
-    running: Vec<ProcessGroup>,
+    running: Running,
     /// The thread that starts and watches commands. It exists only once a hook has been configured.
     thread: Option<Arbiter>,
     stopped: bool,
@@ -82,6 +84,11 @@ struct State {
 impl State {
     fn worker(&mut self, id: u64) -> Option<&mut Worker> {
         self.workers.iter_mut().find(|worker| worker.id == id)
+    }
+
+    fn discard(&mut self, hook: &Hook, tasks: VecDeque<Task>) {
+        log_discarded(hook, tasks.len());
+        tasks.into_iter().filter_map(|task| task.stored).for_each(|key| self.backlog.discard(key));
     }
 
     fn enabled(&self) -> impl Iterator<Item = &Hook> {
@@ -112,32 +119,36 @@ impl Dispatcher {
         }))
     }
 
-    /// Replaces the hooks. A hook with the same command, events and filters keeps its queue and its record. The
-    /// running command of a removed hook may finish. Must be called within an actix system.
+    /// Replaces the hooks. A hook with the same command keeps its record, and the events that still
+    /// match. The running command of a removed hook may finish. Must be called within an actix system.
     pub fn configure(&self, hooks: Vec<Hook>) {
         let mut state = self.state();
         if state.stopped {
             return;
         }
         let mut old = std::mem::take(&mut state.workers);
-        for hook in hooks {
-            let worker = match old.iter().position(|worker| worker.continues_as(&hook)) {
-                Some(index) => {
-                    let mut kept = old.remove(index);
-                    kept.hook = hook;
-                    kept
-                }
-                None => {
-                    state.last_id += 1;
-                    Worker::new(state.last_id, hook)
-                }
-            };
+        let mut take = |is_it: fn(&Worker, &Hook) -> bool, hook: &Hook| {
+            old.iter().position(|worker| is_it(worker, hook)).map(|index| old.remove(index))
+        };
+        // Several hooks can have one command, so the unchanged ones choose first.
+        let unchanged = Vec::from_iter(hooks.iter().map(|hook| take(Worker::continues_as, hook)));
+        for (hook, kept) in hooks.into_iter().zip(unchanged) {
+            let kept = kept.or_else(|| take(Worker::is_edited_to, &hook));
+            let mut worker = kept.unwrap_or_else(|| {
+                state.last_id += 1;
+                Worker::new(state.last_id, hook.clone())
+            });
+            let unwanted = worker.reconfigure(hook);
+            state.discard(&worker.hook, unwanted);
+            let thread = state.thread.get_or_insert_with(Arbiter::new);
+            if worker.wake() {
+                self.start(Some(thread), worker.id);
+            }
             state.workers.push(worker);
-            state.thread.get_or_insert_with(Arbiter::new);
         }
         for mut worker in old {
-            log_discarded(&worker.hook, worker.queued());
-            worker.clear().into_iter().for_each(|key| state.backlog.discard(key));
+            let unwanted = worker.drain();
+            state.discard(&worker.hook, unwanted);
         }
         self.update_alarm(&state);
         self.0.changed.notify_one();
@@ -159,10 +170,7 @@ impl Dispatcher {
                 backlog.discard(key);
                 continue;
             };
-            // A disabled hook gets its events at a later start.
-            if worker.hook.disabled.is_none()
-                && worker.push(Task::new(Arc::new(event), Some(key), Some(&gate)))
-            {
+            if worker.push(Task::new(Arc::new(event), Some(key), Some(&gate))) {
                 self.start(thread.as_ref(), worker.id);
             }
         }
@@ -202,12 +210,25 @@ impl Dispatcher {
     }
 
     /// Queues an event at once, but lets nobody act on it before `ready` has ended.
-    pub async fn emit_after(self, event: Event, ready: impl Future) {
-        let event = self.with_tags(event);
+    pub fn emit_after<F: Future>(
+        &self,
+        event: Event,
+        ready: F,
+    ) -> impl Future<Output = ()> + use<F> {
+        let (hooks, event) = (self.clone(), self.with_tags(event));
         let gate = Gate::default();
         self.queue(&event, None, Some(&gate));
-        ready.await;
-        self.tell_subscribers(&event);
+        async move {
+            ready.await;
+            hooks.tell_subscribers(&event);
+            drop(gate);
+        }
+    }
+
+    /// For work that ends with an event that nothing would repeat. `None` means that the daemon is
+    /// about to exit, so the work must not begin.
+    pub fn delay_stop(&self) -> Option<StopDelay> {
+        self.state().running.delay()
     }
 
     /// Reports an event to those with this hold time.
@@ -266,7 +287,7 @@ impl Dispatcher {
 
     fn queue(&self, event: &Arc<Event>, hold: Option<Duration>, gate: Option<&Gate>) {
         let mut state = self.state();
-        let State { workers, thread, replicas, backlog, .. } = &mut *state;
+        let State { workers, thread, replicas, backlog, stopped, .. } = &mut *state;
         let node = event.node_id.as_deref().and_then(|id| id.parse::<NodeId>().ok());
         let is_of_replica = node.is_some_and(|id| replicas.contains(&id));
         for worker in workers {
@@ -279,7 +300,7 @@ impl Dispatcher {
                 continue;
             }
             let stored = if worker.has_room() { backlog.add(hook, event) } else { None };
-            if worker.push(Task::new(event.clone(), stored, gate)) {
+            if !*stopped && worker.push(Task::new(event.clone(), stored, gate)) {
                 self.start(thread.as_ref(), worker.id);
             }
         }
@@ -336,16 +357,29 @@ impl Dispatcher {
         tests
     }
 
-    /// Sends SIGTERM to the commands, and starts no more. Events are still stored for the next run.
+    /// Starts no more commands. Events are still stored for the next run.
     pub fn stop(&self) {
         let mut state = self.state();
         state.stopped = true;
         for worker in &mut state.workers {
-            let queued = worker.queued();
-            let stored = worker.clear().len();
-            log_discarded(&worker.hook, queued - stored);
+            let unstored = worker.drain().iter().filter(|task| task.stored.is_none()).count();
+            log_discarded(&worker.hook, unstored);
         }
-        state.running.iter().for_each(ProcessGroup::terminate);
+    }
+
+    /// Ends a stop: lets commands and delays finish, sends SIGTERM to the commands that have not, and
+    /// waits until the last events are stored.
+    pub async fn finish(self) {
+        let mut ended = Box::pin(self.state().running.close());
+        if timeout(GRACE, &mut ended).await.is_err() {
+            self.state().running.terminate();
+            // What is left gets SIGKILL at the exit.
+            let _ = timeout(GRACE, ended).await;
+        }
+        let written = self.state().backlog.written();
+        if timeout(GRACE, written).await.is_err() {
+            log::warn!("stopping: the disk does not answer; hooks may miss the last files");
+        }
     }
 
     /// Sends SIGKILL to the commands that are still running.
@@ -353,7 +387,7 @@ impl Dispatcher {
         let mut state = self.state();
         state.stopped = true;
         state.workers.clear();
-        state.running.iter().for_each(ProcessGroup::kill);
+        state.running.kill();
     }
 
     fn start(&self, thread: Option<&Arbiter>, id: u64) {
@@ -366,11 +400,11 @@ impl Dispatcher {
     async fn work(self, id: u64) {
         while let Some((hook, mut task)) = self.next_task(id) {
             task.pass_gate().await;
-            if self.state().stopped {
+            let Some(_delay) = self.delay_stop().filter(|_| !self.state().stopped) else {
                 continue;
-            }
+            };
             let run = match self.start_command(id, &hook, &task).await {
-                Ok(process) => self.supervise(process).await,
+                Ok(process) => self.supervise(process, &hook, &task).await,
                 Err(error) => Run::not_run(task.event.event, error.to_string()),
             };
             self.record(id, &task, &run);
@@ -401,20 +435,12 @@ impl Dispatcher {
         Some((worker.hook.clone(), task))
     }
 
-    async fn supervise(&self, process: Process) -> Run {
+    async fn supervise(&self, process: Process, hook: &Hook, task: &Task) -> Run {
         let group = process.group();
-        self.register(group.clone());
+        self.state().running.add(group.clone(), hook.name.clone(), task.event.clone());
         let run = process.finish().await;
-        self.state().running.retain(|other| *other != group);
+        self.state().running.remove(&group);
         run
-    }
-
-    fn register(&self, group: ProcessGroup) {
-        let mut state = self.state();
-        if state.stopped {
-            group.kill();
-        }
-        state.running.push(group);
     }
 
     fn record(&self, id: u64, task: &Task, run: &Run) {

@@ -13,6 +13,7 @@ mod filter;
 pub mod folders;
 pub mod presence;
 mod process;
+mod running;
 mod sample;
 #[cfg(test)]
 mod tests;
@@ -22,6 +23,7 @@ pub use dispatcher::{Dispatcher, HookStatus, TestRun};
 pub use event::{Event, FolderRef, MessageText, NodeRef, ProblemRef};
 pub use kith_settings::EventKind;
 pub use process::{Run, RunOutcome};
+pub use running::StopDelay;
 pub use worker::Gate;
 
 // Former names.

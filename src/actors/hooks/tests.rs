@@ -163,13 +163,17 @@ async fn a_background_process_does_not_hold_up_the_hook() {
 
 #[actix::test]
 async fn stopping_ends_running_commands_and_starts_no_more() {
-    let bench = Bench::new(&["echo run >> runs; sleep 600 & echo $! > child; wait"]);
+    let script =
+        "trap 'echo term >> runs' TERM; echo run >> runs; sleep 600 & echo $! > child; wait";
+    let bench = Bench::new(&[script]);
     bench.hooks.emit(message(b""));
     bench.hooks.emit(message(b""));
     let child = bench.pid("child").await;
     bench.hooks.stop();
-    until(|| !is_running(&child)).await;
-    assert_eq!((bench.read("runs").as_str(), bench.alarm().as_str()), ("run\n", ""));
+    bench.hooks.clone().finish().await;
+    until(|| !is_running(&child) && bench.read("runs").contains("term")).await;
+    bench.idle().await;
+    assert_eq!((bench.read("runs").as_str(), bench.alarm().as_str()), ("run\nterm\n", ""));
 }
 
 #[actix::test]

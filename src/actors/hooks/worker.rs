@@ -7,6 +7,7 @@ use kith_settings::Hook;
 use kith_store::hook_queue::QueueKey;
 use tokio::sync::{oneshot, watch};
 
+use super::filter::matches;
 use super::{Event, EventKind, Run};
 
 /// Maximum number of events that wait for one hook.
@@ -92,6 +93,22 @@ impl Worker {
             && self.hook.disabled == hook.disabled
     }
 
+    /// Whether a hook from a reload is this one with other events, filters or permissions.
+    pub fn is_edited_to(&self, hook: &Hook) -> bool {
+        self.hook.command == hook.command && self.hook.handler() == hook.handler()
+    }
+
+    /// Continues as another hook, and returns the events that are no longer for it. A disabled hook
+    /// keeps its stored events until it is enabled.
+    pub fn reconfigure(&mut self, hook: Hook) -> VecDeque<Task> {
+        let (kept, unwanted) = self.queue.drain(..).partition(|task| {
+            (task.reply.is_some() || matches(&hook, &task.event))
+                && (hook.disabled.is_none() || task.stored.is_some())
+        });
+        (self.hook, self.queue) = (hook, kept);
+        unwanted
+    }
+
     pub fn queued(&self) -> usize {
         self.queue.len()
     }
@@ -110,21 +127,27 @@ impl Worker {
             self.recent_drops += 1;
             return false;
         }
-        let found_idle = !std::mem::replace(&mut self.busy, true);
-        self.queue.push_back(Task { found_idle, ..task });
-        found_idle
+        self.queue.push_back(Task { found_idle: !self.busy, ..task });
+        self.wake()
+    }
+
+    /// Returns whether a task must be started for the queue.
+    pub fn wake(&mut self) -> bool {
+        let is_due = !self.busy && !self.queue.is_empty() && self.hook.disabled.is_none();
+        self.busy |= is_due;
+        is_due
     }
 
     /// The next event. After `None`, the task must end.
     pub fn pop(&mut self) -> Option<Task> {
-        let task = self.queue.pop_front();
+        let task = if self.hook.disabled.is_none() { self.queue.pop_front() } else { None };
         self.busy = task.is_some();
         task
     }
 
-    /// Empties the queue, and returns where its events are stored.
-    pub fn clear(&mut self) -> Vec<QueueKey> {
-        self.queue.drain(..).filter_map(|task| task.stored).collect()
+    /// Empties the queue.
+    pub fn drain(&mut self) -> VecDeque<Task> {
+        std::mem::take(&mut self.queue)
     }
 
     /// Records a run. A failed test raises no problem, because the sample's files do not exist.

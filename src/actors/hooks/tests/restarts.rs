@@ -1,19 +1,39 @@
 //! The events that wait for a hook when the daemon ends.
 
+use futures_util::FutureExt;
 use kith_store::hook_queue::{HookQueue, QueueKey};
 use tokio::sync::oneshot;
 
 use super::*;
 
-/// Records each message, and then waits until `go` exists.
-const SLOW: &str = "echo $KITH_MESSAGE_TEXT >> slow; until [ -e go ]; do sleep 0.01; done";
-const QUICK: &str = "echo $KITH_MESSAGE_TEXT >> quick";
+/// Records each file, and then waits until `go` exists.
+const SLOW: &str = "echo $KITH_FILE_PATH >> slow; until [ -e go ]; do sleep 0.01; done";
+const QUICK: &str = "echo $KITH_FILE_PATH >> quick";
+
+fn on_file(script: &str) -> Hook {
+    Hook { events: vec![EventKind::FileReceived], ..hook(script) }
+}
+
+fn file(name: &str) -> Event {
+    Event::file_received(Some(&bob()), Path::new(name), 1)
+}
 
 impl Bench {
-    /// Its slow hook is busy with message 1, and messages 2 and 3 are stored for it.
+    fn on_files(scripts: &[&str]) -> Bench {
+        let bench = Bench::new(&[]);
+        bench.hooks.configure(scripts.iter().map(|script| on_file(script)).collect());
+        bench
+    }
+
+    async fn receive(&self, name: &str) {
+        self.hooks.emit(file(name));
+        self.idle().await;
+    }
+
+    /// Its slow hook is busy with file 1, and files 2 and 3 are stored for it.
     async fn busy(scripts: &[&str]) -> Bench {
-        let bench = Bench::new(scripts);
-        [b"1", b"2", b"3"].into_iter().for_each(|text| bench.hooks.emit(message(text)));
+        let bench = Bench::on_files(scripts);
+        ["1", "2", "3"].into_iter().for_each(|name| bench.hooks.emit(file(name)));
         until(|| bench.read("slow") == "1\n" && bench.stored() == 2).await;
         bench
     }
@@ -42,10 +62,10 @@ impl Bench {
 async fn each_hook_continues_in_order_after_the_last_event_that_it_began() {
     let mut bench = Bench::busy(&[QUICK, SLOW]).await;
     until(|| bench.read("quick") == "1\n2\n3\n").await;
-    for text in [b"4", b"5"] {
-        let moved = Hook { name: "home.toml:9".into(), line: 9, ..hook(SLOW) };
-        let gate = bench.restart(vec![moved, hook(QUICK)]);
-        bench.hooks.emit(message(text));
+    for name in ["4", "5"] {
+        let moved = Hook { name: "home.toml:9".into(), line: 9, ..on_file(SLOW) };
+        let gate = bench.restart(vec![moved, on_file(QUICK)]);
+        bench.hooks.emit(file(name));
         drop(gate);
         bench.idle().await;
     }
@@ -54,18 +74,18 @@ async fn each_hook_continues_in_order_after_the_last_event_that_it_began() {
 }
 
 #[actix::test]
-async fn events_that_come_during_a_stop_are_kept_but_those_about_devices_are_not() {
+async fn files_that_come_during_a_stop_are_kept_but_the_text_of_a_message_is_not() {
     let both =
-        Hook { events: vec![EventKind::MessageReceived, EventKind::NodeJoined], ..hook(SLOW) };
+        Hook { events: vec![EventKind::FileReceived, EventKind::MessageReceived], ..on_file(SLOW) };
     let mut bench = Bench::busy(&[SLOW]).await;
     drop(bench.restart(vec![both.clone()]));
     bench.idle().await;
     bench.hooks.stop();
-    bench.hooks.emit(Event::node_joined(&bob()));
-    bench.hooks.emit(message(b"4"));
-    bench.idle().await;
-    until(|| bench.stored() == 1).await;
-    assert_eq!(bench.read("slow"), "1\n2\n3\n");
+    bench.hooks.emit(message(b"secret"));
+    bench.hooks.emit(file("4"));
+    bench.hooks.clone().finish().await;
+    until(|| bench.stored() > 0).await;
+    assert_eq!((bench.stored(), bench.read("slow").as_str()), (1, "1\n2\n3\n"));
     drop(bench.restart(vec![both]));
     bench.idle().await;
     assert_eq!(bench.read("slow"), "1\n2\n3\n4\n");
@@ -73,38 +93,38 @@ async fn events_that_come_during_a_stop_are_kept_but_those_about_devices_are_not
 
 #[actix::test]
 async fn an_event_is_stored_before_it_is_ready_and_reaches_nobody_until_then() {
-    let mut bench = Bench::new(&[QUICK]);
+    let mut bench = Bench::on_files(&[QUICK]);
     let mut subscriber = bench.hooks.subscribe();
     let (_unready, ready) = oneshot::channel::<()>();
-    actix_rt::spawn(bench.hooks.clone().emit_after(message(b"1"), ready));
+    actix_rt::spawn(bench.hooks.emit_after(file("1"), ready));
     until(|| bench.stored() == 1).await;
     assert!(subscriber.try_recv().is_err());
 
     // The gate of a start holds the event, too.
-    let _gate = bench.restart(vec![hook(QUICK)]);
-    drop(bench.restart(vec![hook(QUICK)]));
+    let _gate = bench.restart(vec![on_file(QUICK)]);
+    drop(bench.restart(vec![on_file(QUICK)]));
     let mut subscriber = bench.hooks.subscribe();
-    bench.hooks.clone().emit_after(message(b"2"), async {}).await;
+    bench.hooks.emit_after(file("2"), async {}).await;
     bench.idle().await;
     assert_eq!(bench.read("quick"), "1\n2\n");
-    assert_eq!(subscriber.try_recv().unwrap().message_text.as_deref(), Some("2"));
+    assert_eq!(subscriber.try_recv().unwrap().file_path.as_deref(), Some("2"));
 }
 
 #[actix::test]
 async fn a_reload_that_removes_a_hook_discards_its_events_even_behind_a_gate() {
     let mut bench = Bench::busy(&[SLOW]).await;
-    let gate = bench.restart(vec![hook(SLOW)]);
+    let gate = bench.restart(vec![on_file(SLOW)]);
     until(|| bench.hooks.list()[0].queued == 1).await;
-    bench.hooks.configure(vec![hook(QUICK)]);
+    bench.hooks.configure(vec![on_file(QUICK)]);
     drop(gate);
     until(|| bench.stored() == 0).await;
-    bench.run(b"4").await;
+    bench.receive("4").await;
     assert_eq!([bench.read("slow"), bench.read("quick")], ["1\n", "4\n"]);
 }
 
 #[actix::test]
 async fn a_start_gives_no_event_to_another_command_or_past_a_new_filter() {
-    for other in [hook(QUICK), Hook { nodes: vec!["carol".into()], ..hook(SLOW) }] {
+    for other in [on_file(QUICK), Hook { nodes: vec!["carol".into()], ..on_file(SLOW) }] {
         let mut bench = Bench::busy(&[SLOW]).await;
         drop(bench.restart(vec![other]));
         until(|| bench.stored() == 0).await;
@@ -116,12 +136,67 @@ async fn a_start_gives_no_event_to_another_command_or_past_a_new_filter() {
 #[actix::test]
 async fn a_disabled_hook_gets_its_events_at_a_later_start() {
     let mut bench = Bench::busy(&[SLOW]).await;
-    let disabled = Hook { disabled: Some("others can write to it".into()), ..hook(SLOW) };
-    for (hook, runs) in [(disabled, "1\n"), (hook(SLOW), "1\n2\n3\n")] {
+    let disabled = Hook { disabled: Some("others can write to it".into()), ..on_file(SLOW) };
+    for (hook, runs) in [(disabled, "1\n"), (on_file(SLOW), "1\n2\n3\n")] {
         drop(bench.restart(vec![hook]));
         bench.idle().await;
         assert_eq!(bench.read("slow"), runs);
     }
+}
+
+#[actix::test]
+async fn a_hook_that_a_reload_enables_gets_the_files_that_waited() {
+    let disabled = Hook { disabled: Some("others can write to it".into()), ..on_file(SLOW) };
+    for restarts in [false, true] {
+        let mut bench = Bench::busy(&[SLOW]).await;
+        bench.hooks.configure(vec![disabled.clone()]);
+        bench.touch("go");
+        if restarts {
+            drop(bench.restart(vec![disabled.clone()]));
+        }
+        bench.idle().await;
+        assert_eq!((bench.read("slow").as_str(), bench.hooks.list()[0].queued), ("1\n", 2));
+        bench.hooks.configure(vec![on_file(SLOW)]);
+        bench.idle().await;
+        assert_eq!(bench.read("slow"), "1\n2\n3\n");
+    }
+}
+
+#[actix::test]
+async fn a_reload_that_changes_a_filter_keeps_the_events_that_pass_it() {
+    let bench = Bench::busy(&[SLOW]).await;
+    bench.hooks.emit(Event::file_received(None, Path::new("public"), 1));
+    bench.hooks.configure(vec![Hook { nodes: vec!["bob".into()], ..on_file(SLOW) }]);
+    bench.touch("go");
+    bench.receive("4").await;
+    assert_eq!((bench.read("slow").as_str(), bench.stored()), ("1\n2\n3\n4\n", 0));
+}
+
+#[actix::test]
+async fn a_new_hook_with_the_same_command_does_not_take_the_queue_of_an_unchanged_one() {
+    let bench = Bench::busy(&[SLOW]).await;
+    bench.hooks.configure(vec![hook(SLOW), on_file(SLOW)]);
+    assert_eq!(Vec::from_iter(bench.hooks.list().iter().map(|hook| hook.queued)), [0, 2]);
+}
+
+#[actix::test]
+async fn a_stop_waits_for_the_running_command_and_for_a_file_that_is_being_placed() {
+    let mut bench = Bench::busy(&[&format!("{SLOW}; echo done > done")]).await;
+    let placing = bench.hooks.delay_stop().unwrap();
+    bench.hooks.stop();
+    let mut finish = Box::pin(bench.hooks.clone().finish());
+    assert!((&mut finish).now_or_never().is_none());
+    assert!(bench.hooks.delay_stop().is_none());
+    bench.touch("go");
+    bench.idle().await;
+    assert!((&mut finish).now_or_never().is_none());
+    drop(bench.hooks.emit_after(file("4"), async {}));
+    drop(placing);
+    finish.await;
+    assert_eq!((bench.read("done").as_str(), bench.stored()), ("done\n", 3));
+    drop(bench.restart(vec![on_file(&format!("{SLOW}; echo done > done"))]));
+    bench.idle().await;
+    assert_eq!(bench.read("slow"), "1\n2\n3\n4\n");
 }
 
 #[actix::test]
@@ -131,7 +206,7 @@ async fn a_damaged_or_unreadable_event_does_not_hold_up_the_others() {
     bench.touch(&format!("hook-queue/{number}-{name:016x}"));
     bench.touch("hook-queue/.DS_Store");
     fs::create_dir(bench.dir.path().join(format!("hook-queue/0-{name:016x}"))).unwrap();
-    drop(bench.restart(vec![hook(SLOW)]));
+    drop(bench.restart(vec![on_file(SLOW)]));
     bench.idle().await;
     assert_eq!(bench.read("slow"), "1\n3\n");
     assert_eq!(bench.queue().keys().unwrap(), [QueueKey { number: 0, hook: name }]);
@@ -139,16 +214,16 @@ async fn a_damaged_or_unreadable_event_does_not_hold_up_the_others() {
 
 #[actix::test]
 async fn a_hook_runs_even_if_its_event_cannot_be_stored() {
-    let bench = Bench::new(&[QUICK]);
+    let bench = Bench::on_files(&[QUICK]);
     bench.touch("hook-queue");
-    bench.run(b"1").await;
+    bench.receive("1").await;
     assert_eq!(bench.read("quick"), "1\n");
 }
 
 #[actix::test]
 async fn an_event_that_cannot_be_removed_is_a_failure_instead_of_a_run_at_every_start() {
     let mut bench = Bench::busy(&[SLOW]).await;
-    let gate = bench.restart(vec![hook(SLOW)]);
+    let gate = bench.restart(vec![on_file(SLOW)]);
     let QueueKey { number, hook: name } = bench.queue().keys().unwrap()[1];
     let path = bench.dir.path().join(format!("hook-queue/{number}-{name:016x}"));
     fs::remove_file(&path).and_then(|()| fs::create_dir(&path)).unwrap();
@@ -160,20 +235,20 @@ async fn an_event_that_cannot_be_removed_is_a_failure_instead_of_a_run_at_every_
 
 #[actix::test]
 async fn the_stored_events_of_0_6_still_run() {
-    let mut bench = Bench::new(&[]);
+    let mut bench = Bench::on_files(&[]);
     fs::create_dir(bench.dir.path().join("hook-queue")).unwrap();
     for (name, text) in
-        [("10-5f16a0dc6427cb46", "b"), ("9-5f16a0dc6427cb46", "a"), ("11-050142c55b66706a", "c")]
+        [("10-4b94075c442a1fab", "b"), ("9-4b94075c442a1fab", "a"), ("11-aea50b88ee2f0a9d", "c")]
     {
         let event = format!(
-            r#"{{"event":"message-received","at_ms":1,"summary":"s","test":false,
-            "node_name":"Bob","message_id":"1","message_text":"{text}","message_bytes":1}}"#
+            r#"{{"event":"file-received","at_ms":1,"summary":"s","test":false,
+            "node_name":"Bob","file_path":"{text}","file_bytes":1}}"#
         );
         fs::write(bench.dir.path().join("hook-queue").join(name), event).unwrap();
     }
-    let script = "echo $KITH_MESSAGE_TEXT >> \"$KITH_STATE/program\"";
+    let script = "echo $KITH_FILE_PATH >> \"$KITH_STATE/program\"";
     let command = HookCommand::Program("sh".into(), vec!["-c".into(), script.into()]);
-    drop(bench.restart(vec![hook(QUICK), Hook { command, ..hook("") }]));
+    drop(bench.restart(vec![on_file(QUICK), Hook { command, ..on_file("") }]));
     bench.idle().await;
     assert_eq!([bench.read("quick"), bench.read("program")], ["a\nb\n", "c\n"]);
 }
