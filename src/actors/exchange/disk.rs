@@ -360,8 +360,8 @@ impl Exchange {
         });
     }
 
-    /// Wraps a call that puts a file in its place. A stop waits for its event, or else leaves the call
-    /// to the next start.
+    /// Wraps a call that puts a file in its place. A stop waits for its event, or else leaves the
+    /// call to the next start.
     fn unless_exiting<T, F: FnOnce(&PieceStore) -> T>(
         &self,
         call: F,

@@ -120,7 +120,7 @@ impl Dispatcher {
     }
 
     /// Replaces the hooks. A hook with the same command keeps its record, and the events that still
-    /// match. The running command of a removed hook may finish. Must be called within an actix system.
+    /// match. The running command of a removed hook may finish. Needs an actix system.
     pub fn configure(&self, hooks: Vec<Hook>) {
         let mut state = self.state();
         if state.stopped {
@@ -367,8 +367,8 @@ impl Dispatcher {
         }
     }
 
-    /// Ends a stop: lets commands and delays finish, sends SIGTERM to the commands that have not, and
-    /// waits until the last events are stored.
+    /// Ends a stop: lets commands and delays finish, sends SIGTERM to the commands that have not,
+    /// and waits until the last events are stored.
     pub async fn finish(self) {
         let mut ended = Box::pin(self.state().running.close());
         if timeout(GRACE, &mut ended).await.is_err() {
