@@ -15,7 +15,6 @@ pub mod directory;
 pub mod folders;
 pub mod forwards;
 pub mod health;
-pub mod hook_queue;
 pub mod identity;
 mod key_file;
 pub mod letters;

@@ -180,6 +180,8 @@ fn the_files_that_wait_for_a_hook_outlast_a_stop_and_their_commands_reach_the_da
     wait_until("the queue", || alice.json("hooks")["hooks"][0]["queued"] == 2);
     alice.signal("TERM");
     assert!(alice.end().success());
+    let interrupted = format!("on file-received for {}", path(&alice, "1"));
+    assert!(alice.stderr().contains(&interrupted), "{}", alice.stderr());
     drop(bob);
 
     fs::write(path(&alice, "go"), "").unwrap();

@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use actix_rt::Arbiter;
 use kith_settings::{Hook, HookCommand};
-use kith_store::hook_queue::{HookQueue, QueueKey};
 use sha2::{Digest, Sha256};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
+use super::hook_queue::{HookQueue, QueueKey};
 use super::{Event, EventKind};
 
 /// How long a hook waits for the removal of its event. It may be the one that reports a hung disk.
@@ -59,18 +59,18 @@ impl Backlog {
 
     /// Stores an event for a hook soon, if events of its type are kept.
     pub fn add(&mut self, hook: &Hook, event: &Arc<Event>) -> Option<QueueKey> {
-        if event.event != EventKind::FileReceived {
+        if !is_kept(event) {
             return None;
         }
         self.last_number = self.last_number.wrapping_add(1);
         let key = QueueKey { number: self.last_number, hook: fingerprint(hook) };
         let event = Arc::clone(event);
-        let is_kept = self.change(move |queue| {
+        let is_tried = self.change(move |queue| {
             if let Err(error) = queue.add(key, &*event) {
                 log::warn!("cannot store a {} event for its hook: {error}", event.event);
             }
         });
-        is_kept.then_some(key)
+        is_tried.then_some(key)
     }
 
     /// Removes an event whose hook is about to start. After an error, the event is still stored.
@@ -110,6 +110,10 @@ impl Backlog {
         let Some(queue) = self.queue.clone() else { return false };
         self.thread.get_or_insert_with(Arbiter::new).spawn_fn(move || call(&queue))
     }
+}
+
+pub(super) fn is_kept(event: &Event) -> bool {
+    event.event == EventKind::FileReceived
 }
 
 /// Recognizes a hook in a later run by its command. Its name changes whenever its line moves.

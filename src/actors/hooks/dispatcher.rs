@@ -17,7 +17,7 @@ use kith_text::program::KITH;
 use tokio::sync::{Notify, broadcast, oneshot, watch};
 use tokio::time::timeout;
 
-use super::backlog::{Backlog, fingerprint};
+use super::backlog::{Backlog, fingerprint, is_kept};
 use super::filter::{admits_replica, matches, tested_event};
 use super::process::Process;
 use super::running::{Running, StopDelay};
@@ -87,8 +87,12 @@ impl State {
     }
 
     fn discard(&mut self, hook: &Hook, tasks: VecDeque<Task>) {
-        log_discarded(hook, tasks.len());
-        tasks.into_iter().filter_map(|task| task.stored).for_each(|key| self.backlog.discard(key));
+        log_unstored(hook, &tasks);
+        for task in tasks {
+            let Some(key) = task.stored else { continue };
+            log::warn!("hook {}: discarding {}", hook.name, task.event.for_log());
+            self.backlog.discard(key);
+        }
     }
 
     fn enabled(&self) -> impl Iterator<Item = &Hook> {
@@ -166,7 +170,7 @@ impl Dispatcher {
                 fingerprint(hook) == key.hook && matches(hook, &event) && worker.has_room()
             });
             let Some(worker) = worker else {
-                log::warn!("discarding a {} event, because its hook has changed", event.event);
+                log::warn!("discarding {}, because its hook has changed", event.for_log());
                 backlog.discard(key);
                 continue;
             };
@@ -292,7 +296,7 @@ impl Dispatcher {
         let is_of_replica = node.is_some_and(|id| replicas.contains(&id));
         for worker in workers {
             let hook = &worker.hook;
-            let is_for_hook = hook.disabled.is_none()
+            let is_for_hook = (hook.disabled.is_none() || is_kept(event))
                 && hold.is_none_or(|hold| hold == hook.hold)
                 && matches(hook, event)
                 && (!is_of_replica || admits_replica(hook, event));
@@ -362,8 +366,8 @@ impl Dispatcher {
         let mut state = self.state();
         state.stopped = true;
         for worker in &mut state.workers {
-            let unstored = worker.drain().iter().filter(|task| task.stored.is_none()).count();
-            log_discarded(&worker.hook, unstored);
+            let tasks = worker.drain();
+            log_unstored(&worker.hook, &tasks);
         }
     }
 
@@ -495,7 +499,8 @@ fn status(worker: &Worker) -> HookStatus {
     }
 }
 
-fn log_discarded(hook: &Hook, events: usize) {
+fn log_unstored(hook: &Hook, discarded: &VecDeque<Task>) {
+    let events = discarded.iter().filter(|task| task.stored.is_none()).count();
     if events > 0 {
         log::warn!("hook {}: discarding {events} queued events", hook.name);
     }

@@ -312,6 +312,13 @@ impl Event {
         }
     }
 
+    /// Names the event for the log. The text of a message is private, but the path of a file tells
+    /// the user what is left to do.
+    pub(super) fn for_log(&self) -> String {
+        let file = self.file_path.as_ref().map(|path| format!(" for {}", kith_text::escape(path)));
+        format!("{}{}", self.event, file.unwrap_or_default())
+    }
+
     pub fn node_joined(node: &NodeRef) -> Event {
         Event::new(EventKind::NodeJoined, &format!("{} is online", node.name)).with_node(node)
     }

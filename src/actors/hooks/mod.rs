@@ -11,6 +11,7 @@ mod dispatcher;
 mod event;
 mod filter;
 pub mod folders;
+mod hook_queue;
 pub mod presence;
 mod process;
 mod running;

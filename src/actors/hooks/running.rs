@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use kith_os::job::ProcessGroup;
-use kith_text::escape;
 use tokio::sync::watch;
 
 use super::Event;
@@ -26,6 +25,7 @@ pub(super) struct Running {
     /// Has a receiver for each [`StopDelay`].
     delays: watch::Sender<()>,
     is_closed: bool,
+    is_terminated: bool,
     is_killed: bool,
 }
 
@@ -48,16 +48,19 @@ impl Running {
         self.commands.push(Command { group, hook, event });
     }
 
+    /// After SIGTERM, the children of a command end with it.
     pub fn remove(&mut self, group: &ProcessGroup) {
+        if self.is_terminated {
+            group.kill();
+        }
         self.commands.retain(|command| command.group != *group);
     }
 
     /// Sends SIGTERM to the commands, and logs what they leave undone.
-    pub fn terminate(&self) {
+    pub fn terminate(&mut self) {
+        self.is_terminated = true;
         for Command { group, hook, event } in &self.commands {
-            let file = event.file_path.as_ref().map(|path| format!(" for {}", escape(path)));
-            let (kind, file) = (event.event, file.unwrap_or_default());
-            log::warn!("stopping: interrupting hook {hook} on {kind}{file}");
+            log::warn!("stopping: interrupting hook {hook} on {}", event.for_log());
             group.terminate();
         }
     }

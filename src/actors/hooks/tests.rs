@@ -163,8 +163,8 @@ async fn a_background_process_does_not_hold_up_the_hook() {
 
 #[actix::test]
 async fn stopping_ends_running_commands_and_starts_no_more() {
-    let script =
-        "trap 'echo term >> runs' TERM; echo run >> runs; sleep 600 & echo $! > child; wait";
+    let script = "trap 'echo term >> runs' TERM; echo run >> runs
+        (trap '' TERM; exec sleep 600) & echo $! > child; wait";
     let bench = Bench::new(&[script]);
     bench.hooks.emit(message(b""));
     bench.hooks.emit(message(b""));

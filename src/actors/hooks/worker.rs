@@ -4,10 +4,11 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use kith_settings::Hook;
-use kith_store::hook_queue::QueueKey;
 use tokio::sync::{oneshot, watch};
 
+use super::backlog::is_kept;
 use super::filter::matches;
+use super::hook_queue::QueueKey;
 use super::{Event, EventKind, Run};
 
 /// Maximum number of events that wait for one hook.
@@ -122,6 +123,9 @@ impl Worker {
         if !self.has_room() {
             if self.recent_drops == 0 {
                 log::warn!("hook {} is too slow; dropping new events", self.hook.name);
+            }
+            if is_kept(&task.event) {
+                log::warn!("hook {}: dropping {}", self.hook.name, task.event.for_log());
             }
             self.dropped += 1;
             self.recent_drops += 1;

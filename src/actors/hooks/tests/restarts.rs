@@ -1,9 +1,9 @@
 //! The events that wait for a hook when the daemon ends.
 
 use futures_util::FutureExt;
-use kith_store::hook_queue::{HookQueue, QueueKey};
 use tokio::sync::oneshot;
 
+use super::super::hook_queue::{HookQueue, QueueKey};
 use super::*;
 
 /// Records each file, and then waits until `go` exists.
@@ -50,6 +50,8 @@ impl Bench {
 
     fn restart(&mut self, hooks: Vec<Hook>) -> Gate {
         self.hooks.kill();
+        // The old dispatcher still updates its alarms when its command has ended.
+        self.alarms = Alarms::default();
         let view = watch::channel(Arc::new(View::nothing())).1;
         self.hooks = Dispatcher::new(view, self.alarms.clone(), Some(self.dir.path().into()));
         self.hooks.configure(hooks);
@@ -151,14 +153,16 @@ async fn a_hook_that_a_reload_enables_gets_the_files_that_waited() {
         let mut bench = Bench::busy(&[SLOW]).await;
         bench.hooks.configure(vec![disabled.clone()]);
         bench.touch("go");
+        bench.receive("4").await;
+        until(|| bench.stored() == 3).await;
         if restarts {
             drop(bench.restart(vec![disabled.clone()]));
         }
         bench.idle().await;
-        assert_eq!((bench.read("slow").as_str(), bench.hooks.list()[0].queued), ("1\n", 2));
+        assert_eq!((bench.read("slow").as_str(), bench.hooks.list()[0].queued), ("1\n", 3));
         bench.hooks.configure(vec![on_file(SLOW)]);
         bench.idle().await;
-        assert_eq!(bench.read("slow"), "1\n2\n3\n");
+        assert_eq!(bench.read("slow"), "1\n2\n3\n4\n");
     }
 }
 
