@@ -27,7 +27,7 @@ use super::{Event, EventKind, NodeRef, Run};
 use crate::alarms::{Alarms, Topic};
 
 /// Maximum number of events that a subscriber may lag behind.
-const BACKLOG_MAX: usize = 1024;
+const LAG_MAX: usize = 1024;
 /// Maximum number of hooks that the alarm names.
 const PROBLEMS_NAMED: usize = 3;
 /// Maximum time for each step of [`Dispatcher::finish`].
@@ -115,7 +115,7 @@ impl Dispatcher {
         let backlog = Backlog::of(state_dir.as_deref());
         Dispatcher(Arc::new(Shared {
             state: Mutex::new(State { backlog, ..State::default() }),
-            subscribers: broadcast::Sender::new(BACKLOG_MAX),
+            subscribers: broadcast::Sender::new(LAG_MAX),
             changed: Notify::new(),
             view,
             alarms,

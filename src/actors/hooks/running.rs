@@ -18,31 +18,39 @@ struct Command {
     event: Arc<Event>,
 }
 
+/// How far a stop has come.
+#[derive(Default, PartialEq)]
+enum Phase {
+    #[default]
+    Open,
+    Closed,
+    Terminated,
+    Killed,
+}
+
 #[derive(Default)]
 pub(super) struct Running {
     /// Includes the commands of removed hooks.
     commands: Vec<Command>,
     /// Has a receiver for each [`StopDelay`].
     delays: watch::Sender<()>,
-    is_closed: bool,
-    is_terminated: bool,
-    is_killed: bool,
+    phase: Phase,
 }
 
 impl Running {
     pub fn delay(&self) -> Option<StopDelay> {
-        (!self.is_closed).then(|| StopDelay { _receiver: self.delays.subscribe() })
+        (self.phase == Phase::Open).then(|| StopDelay { _receiver: self.delays.subscribe() })
     }
 
     /// Refuses further delays. The result is ready once the others have ended.
     pub fn close(&mut self) -> impl Future<Output = ()> + use<> {
-        self.is_closed = true;
+        self.phase = Phase::Closed;
         let delays = self.delays.clone();
         async move { delays.closed().await }
     }
 
     pub fn add(&mut self, group: ProcessGroup, hook: String, event: Arc<Event>) {
-        if self.is_killed {
+        if self.phase == Phase::Killed {
             group.kill();
         }
         self.commands.push(Command { group, hook, event });
@@ -50,7 +58,7 @@ impl Running {
 
     /// After SIGTERM, the children of a command end with it.
     pub fn remove(&mut self, group: &ProcessGroup) {
-        if self.is_terminated {
+        if self.phase == Phase::Terminated {
             group.kill();
         }
         self.commands.retain(|command| command.group != *group);
@@ -58,7 +66,7 @@ impl Running {
 
     /// Sends SIGTERM to the commands, and logs what they leave undone.
     pub fn terminate(&mut self) {
-        self.is_terminated = true;
+        self.phase = Phase::Terminated;
         for Command { group, hook, event } in &self.commands {
             log::warn!("stopping: interrupting hook {hook} on {}", event.for_log());
             group.terminate();
@@ -67,7 +75,7 @@ impl Running {
 
     /// Sends SIGKILL to the commands, and to any that is starting.
     pub fn kill(&mut self) {
-        self.is_killed = true;
+        self.phase = Phase::Killed;
         self.commands.iter().for_each(|command| command.group.kill());
     }
 }

@@ -84,13 +84,12 @@ impl Worker {
 
     /// Whether a hook from a reload is this one, perhaps on another line or with other limits.
     pub fn continues_as(&self, hook: &Hook) -> bool {
-        self.hook.command == hook.command
+        self.is_edited_to(hook)
             && self.hook.events == hook.events
             && self.hook.nodes == hook.nodes
             && self.hook.folders == hook.folders
             && self.hook.tags == hook.tags
             && self.hook.topics == hook.topics
-            && self.hook.handler() == hook.handler()
             && self.hook.disabled == hook.disabled
     }
 
@@ -99,7 +98,7 @@ impl Worker {
         self.hook.command == hook.command && self.hook.handler() == hook.handler()
     }
 
-    /// Continues as another hook, and returns the events that are no longer for it. A disabled hook
+    /// Continues as another hook, and returns the events that do not match it. A disabled hook
     /// keeps its stored events until it is enabled.
     pub fn reconfigure(&mut self, hook: Hook) -> VecDeque<Task> {
         let (kept, unwanted) = self.queue.drain(..).partition(|task| {
