@@ -173,7 +173,12 @@ impl Generation {
 
         let files = || Workers::new(FILE_THREADS, boot.store.clone(), lifelines(Child::Shelf));
         let quick = files();
-        let files = exchange::FileWorkers { quick: quick.clone(), sync: files(), long: files() };
+        let files = exchange::FileWorkers {
+            quick: quick.clone(),
+            sync: files(),
+            long: files(),
+            deliveries: files(),
+        };
         let home = pieces::LocalNode { me, start_ms };
         let core = pieces::Exchange::new(home, settings.pieces.exchange, seed ^ 2, crypto.clone());
         let shown = boot.pieces.subscribe();

@@ -296,7 +296,7 @@ impl Exchange {
         let changes: Vec<_> = changes.into_iter().collect();
         let savers = std::mem::take(&mut self.delivery_work.savers);
         let call = move |store: &PieceStore| (store.save_deliveries(&changes), changes);
-        self.ports.files.sync.run(ctx, call, move |exchange, (result, changes), ctx| {
+        self.ports.files.deliveries.run(ctx, call, move |exchange, (result, changes), ctx| {
             exchange.delivery_work.saving = false;
             let result = result.map_err(|error| Refused { why: error.to_string() });
             if let Err(Refused { why }) = &result {

@@ -36,6 +36,8 @@ pub struct FileWorkers {
     pub sync: Workers<PieceStore>,
     /// Threads that hash and copy whole files, which may take hours.
     pub long: Workers<PieceStore>,
+    /// Saves the deliveries. Hooks wait for that, so it must not queue behind other files.
+    pub deliveries: Workers<PieceStore>,
 }
 
 /// The progress of a long call, which other threads can read.
