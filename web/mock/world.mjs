@@ -168,7 +168,7 @@ export class World {
 
   status() {
     const alive = [...this.nodes.values()].filter((node) => node.state === "alive");
-    return { id: this.me, label: this.nodes.get(this.me).label, version: "0.6.0", uptime_s: Math.floor((Date.now() - this.started) / 1000) + 4000, listen: ["0.0.0.0:8080"], state_dir: "profiles/alice", nodes_alive: alive.length, links: this.linksOf(this.me).length + this.carried.size, handshakes: 0, joined: true, ...this.health.status(), counters: {}, router: { addr: "192.168.1.1", public: "203.0.113.9:8080", protocol: "pcp" } };
+    return { id: this.me, label: this.nodes.get(this.me).label, version: "0.7.0", uptime_s: Math.floor((Date.now() - this.started) / 1000) + 4000, listen: ["0.0.0.0:8080"], state_dir: "profiles/alice", nodes_alive: alive.length, links: this.linksOf(this.me).length + this.carried.size, handshakes: 0, joined: true, ...this.health.status(), counters: {}, router: { addr: "192.168.1.1", public: "203.0.113.9:8080", protocol: "pcp" } };
   }
 
   linksOf(id) {
