@@ -14,25 +14,6 @@ pub mod cli;
 pub mod daemon;
 pub mod link;
 
-pub use kith_actors as actors;
-pub use kith_actors::{alarms, hooks};
-pub use kith_api as api;
-pub use kith_base::{backoff, seconds};
-pub use kith_core::{wire, wiring};
-pub use kith_folders as folders;
-pub use kith_health as health;
-pub use kith_mail as mail;
-pub use kith_members as members;
-pub use kith_mesh as mesh;
-pub use kith_net as net;
-pub use kith_os as os;
-pub use kith_pieces as pieces;
-pub use kith_settings as settings;
-pub use kith_settings::logs;
-pub use kith_store as store;
-pub use kith_streams as streams;
-pub use kith_text as text;
-
 /// The main function: runs the daemon or the command on the command line.
 pub fn main() -> std::process::ExitCode {
     kith_os::program::run_main(run)

@@ -22,5 +22,3 @@ pub use self::quota::QuotaError;
 pub use self::server::{Content, Ending, Event, LinkServer};
 pub use self::shared::Shared;
 
-// Former names.
-pub use self::LinkServer as Link;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Arg, Command, CommandFactory};
 use kith::cli::Cli;
-use kith::settings;
+use kith_settings;
 
 /// A source file.
 struct Source {

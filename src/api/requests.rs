@@ -9,9 +9,6 @@ use serde::{Deserialize, Serialize};
 pub use super::forwards::shapes::*;
 use super::shapes::{HexFile, HexId, HexLetter};
 
-// Former names.
-pub use self::SessionLink as Link;
-
 /// Body of the requests that act on one node: `ping`, `disconnect`, `pin`, `unpin`, `ban` and `unban`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use kith_actors::messages::{
     Amounts, ClientRow, File, ForwardRow, ForwardSource, ForwardUsage, ForwardsReport, LinkPhase,
-    MailFigures, OfferRow, PeerRow, PiecesView, Receiver, RelayRow, Relays, ShownFolder,
+    MailFigures, OfferRow, PeerRow, PiecesView, Receiver, RelayStanding, Relays, ShownFolder,
     ShownReplica, TraceReport, Transfer,
 };
 use kith_base::wire::bounded::{List, Text};
@@ -360,7 +360,7 @@ pub fn figures() -> MailFigures {
 
 /// Bob and carol are relays, and bob keeps our letters.
 pub fn relays() -> Relays {
-    let bob = RelayRow {
+    let bob = RelayStanding {
         id: id(2),
         volunteer: true,
         mailbox: true,
@@ -369,7 +369,7 @@ pub fn relays() -> Relays {
         delivered: 41,
         silent: 1,
     };
-    let carol = RelayRow {
+    let carol = RelayStanding {
         id: id(3),
         mailbox: false,
         state: "quarantined",

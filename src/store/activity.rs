@@ -8,9 +8,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use kith_os::{Activity, Op};
 use redb::{CommitError, WriteTransaction};
 
-// Former names.
-pub use self::DiskContent as Disk;
-
 static DISKS: Mutex<BTreeMap<DiskContent, Arc<Activity>>> = Mutex::new(BTreeMap::new());
 
 /// A disk, by what is on it.

@@ -9,10 +9,6 @@ use serde::{Deserialize, Serialize};
 
 use super::state_dir::{Durability, StateDir, StateError};
 
-// Former names.
-pub use self::SessionSecret as Secret;
-pub use self::WebSession as Session;
-
 /// The name of the file in the state directory.
 pub const WEB_SESSIONS_FILE: &str = "web-sessions.json";
 /// Maximum number of bytes that are read; several times the size of a full file.

@@ -2,9 +2,6 @@
 
 use std::str::FromStr;
 
-// Former names.
-pub use self::PastedCode as Code;
-
 /// A code is joined from at most this many parts. The longest invitation has 78 lines of 40 characters.
 const PARTS_MAX: usize = 100;
 /// Maximum length of a text that is searched.

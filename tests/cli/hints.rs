@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use kith::text::{escape_to, in_shell, tame};
+use kith_text::{escape_to, in_shell, tame};
 use proptest::prelude::*;
 
 /// What shells act on, other scripts, invisible characters, and the rest of Unicode.

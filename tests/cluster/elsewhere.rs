@@ -156,7 +156,7 @@ fn a_users_own_node_needs_no_directory() {
     let again = home.ask("there", &["init"]);
     assert!(again.stderr.contains("start it with: node -p home"), "{again:?}");
     let (_daemon, status) = home.start("here", &["-p", "home"]);
-    assert_eq!(text(&status["label"]), kith::os::program::host_name().unwrap_or("home".into()));
+    assert_eq!(text(&status["label"]), kith_os::program::host_name().unwrap_or("home".into()));
     let said = home.status("there", &[]).expect("found without a word");
     assert_eq!(said["id"], status["id"]);
     let config = home.ask("there", &["-p", "home", "config", "--origin"]).stdout;

@@ -5,7 +5,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::os::unix::fs::FileExt;
 use std::process::{Child, Command, Stdio};
 
-use kith::folders::sqlite::{Soundness, soundness};
+use kith_folders::sqlite::{Soundness, soundness};
 
 use crate::common::{Done, wait_until};
 use crate::folders::machine::{

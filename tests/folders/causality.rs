@@ -192,7 +192,7 @@ fn conflict_copies_are_bounded_and_the_overflow_is_in_the_history() {
         converge(&[&desk, &lap]);
     }
     let mut files = desk.files();
-    assert_eq!(files.len(), 1 + kith::folders::CONFLICT_COPIES_MAX, "{files:#?}");
+    assert_eq!(files.len(), 1 + kith_folders::CONFLICT_COPIES_MAX, "{files:#?}");
     for version in list(&lap.folder_json(&["versions", "notes/db.json"])["versions"]) {
         let number = version["number"].to_string();
         let out = format!("out/{number}");

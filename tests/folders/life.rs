@@ -59,7 +59,7 @@ impl Life {
     fn new(seed: u64, disk: Option<&str>, old: Option<&str>) -> Life {
         let mut machines = stopped(["desk", "nas", "lap"]);
         if let Some(old) = old {
-            let run = format!("exec {} \"$@\"", kith::text::in_shell(old)).leak();
+            let run = format!("exec {} \"$@\"", kith_text::in_shell(old)).leak();
             machines.iter_mut().for_each(|machine| machine.within = vec!["sh", "-c", run]);
         }
         machines[LAP].windows = std::env::var_os("KITH_LIFE_WINDOWS").map(Into::into);

@@ -8,7 +8,7 @@ use std::os::unix::net::UnixListener;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 
-use kith::os::testing::bus;
+use kith_os::testing::bus;
 
 use super::Device;
 use crate::common::clock::{Clock, DAY, HOUR, MINUTE};

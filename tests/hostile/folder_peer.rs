@@ -3,17 +3,17 @@
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
-use kith::folders::delta::Slices;
-use kith::folders::entry::Content;
-use kith::folders::frame::FolderFrame;
-use kith::folders::layout::Part;
-use kith::folders::{FolderId, FolderKey};
-use kith::mesh::NodeId;
-use kith::mesh::gossip::HeartbeatMessage;
-use kith::mesh::record::{CAPABILITIES, COMPRESSION, Card, DELTAS, Record};
-use kith::pieces::BLOCK_BYTES;
-use kith::wire::bounded::{List, Text};
-use kith::wire::{BlockHeader, Frame, GIVE_BYTES, Hello, decode, encode, is_block};
+use kith_folders::delta::Slices;
+use kith_folders::entry::Content;
+use kith_folders::frame::FolderFrame;
+use kith_folders::layout::Part;
+use kith_folders::{FolderId, FolderKey};
+use kith_mesh::NodeId;
+use kith_mesh::gossip::HeartbeatMessage;
+use kith_mesh::record::{CAPABILITIES, COMPRESSION, Card, DELTAS, Record};
+use kith_pieces::BLOCK_BYTES;
+use kith_core::wire::bounded::{List, Text};
+use kith_core::wire::{BlockHeader, Frame, GIVE_BYTES, Hello, decode, encode, is_block};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
@@ -150,7 +150,7 @@ impl FolderPeer {
 
     fn request(&mut self, frame: impl FnOnce(u64) -> FolderFrame) -> Option<Vec<u8>> {
         self.requests += 1;
-        let request = self.requests | kith::folders::FOLDER_REQUEST | 1 << 40;
+        let request = self.requests | kith_folders::FOLDER_REQUEST | 1 << 40;
         self.send(frame(request));
         let refuses = |frame: &FolderFrame| matches!(frame, FolderFrame::Nope { request: of, .. } if *of == request);
         let mut given = Vec::new();

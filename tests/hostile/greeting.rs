@@ -1,10 +1,10 @@
 //! Invalid data before a link is established: the node closes the connection and no link is made.
 
-use kith::mesh::Ver;
-use kith::mesh::gossip::{Gossip, HeartbeatMessage};
-use kith::mesh::record::{Record, RecordBody};
-use kith::wire::bounded::{List, Text};
-use kith::wire::{Frame, encode};
+use kith_mesh::Ver;
+use kith_mesh::gossip::{Gossip, HeartbeatMessage};
+use kith_mesh::record::{Record, RecordBody};
+use kith_core::wire::bounded::{List, Text};
+use kith_core::wire::{Frame, encode};
 use tokio::io::AsyncWriteExt;
 
 use crate::common::wait_until;
@@ -70,7 +70,7 @@ async fn hellos_that_lie_are_refused() {
             // The card has the key of another node, but is signed with the attacker's key.
             "a forged card" => hello.card = sign(card(&other, "bob", VER).into()),
             "no card" => {
-                hello.card = sign(RecordBody::Cast(kith::mesh::record::Broadcast {
+                hello.card = sign(RecordBody::Cast(kith_mesh::record::Broadcast {
                     id: hostile.identity.id(),
                     ver: VER,
                     shout: true,

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use kith::mesh::gossip::{Gossip, HeartbeatMessage};
-use kith::mesh::record::{
+use kith_mesh::gossip::{Gossip, HeartbeatMessage};
+use kith_mesh::record::{
     Broadcast, Card, Crypto, Direction, LinkEntry, LinkState, Record, RecordBody, RecordKind,
     SignedRecord,
 };
-use kith::mesh::{NodeId, Ver};
-use kith::store::identity::Identity;
-use kith::wire::Frame;
-use kith::wire::bounded::{Blob, List, Text};
+use kith_mesh::{NodeId, Ver};
+use kith_store::identity::Identity;
+use kith_core::wire::Frame;
+use kith_core::wire::bounded::{Blob, List, Text};
 use tokio::net::TcpSocket;
 
 use crate::common::{wait_or_say, wait_until};

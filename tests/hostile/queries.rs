@@ -3,16 +3,16 @@
 use std::fs;
 use std::sync::Arc;
 
-use kith::mesh::NodeId;
-use kith::mesh::gossip::{Gossip, HeartbeatMessage};
-use kith::mesh::query::{
+use kith_mesh::NodeId;
+use kith_mesh::gossip::{Gossip, HeartbeatMessage};
+use kith_mesh::query::{
     Permit, QueryFrame, QueryMessage, QueryRefusal, QueryRequest, QueryResponse,
 };
-use kith::mesh::record::{Card, Crypto, Record, domain_separated};
-use kith::mesh::tags::TagFilter;
-use kith::store::identity::Identity;
-use kith::wire::bounded::{Blob, List, Text};
-use kith::wire::{Frame, Hello};
+use kith_mesh::record::{Card, Crypto, Record, domain_separated};
+use kith_mesh::tags::TagFilter;
+use kith_store::identity::Identity;
+use kith_core::wire::bounded::{Blob, List, Text};
+use kith_core::wire::{Frame, Hello};
 use serde_json::json;
 
 use crate::common::{Node, node, wait_until};
@@ -20,7 +20,7 @@ use crate::hostile::client::{Hostile, Key, Liar, VER, card};
 use crate::hostile::linked::links;
 
 pub fn tagged_card(identity: &Identity, words: &str) -> Record {
-    let ver = kith::mesh::Ver { seq: 2, ..VER };
+    let ver = kith_mesh::Ver { seq: 2, ..VER };
     Record::sign(Card { tags: Text::first_of(words), ..card(identity, "", ver) }.into(), identity)
 }
 

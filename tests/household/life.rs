@@ -1,6 +1,6 @@
 //! What happens in the household, chosen by the seed.
 
-use kith::mesh::seeded_rng::SeededRng;
+use kith_mesh::seeded_rng::SeededRng;
 use serde_json::Value;
 
 use crate::common::clock::{DAY, HOUR, MINUTE};

@@ -27,5 +27,3 @@ pub use process::{Run, RunOutcome};
 pub use running::StopDelay;
 pub use worker::Gate;
 
-// Former names.
-pub use self::RunOutcome as Outcome;

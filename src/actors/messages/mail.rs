@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use actix::Message;
 use kith_mail::LetterId;
-pub use kith_mail::courier::RelayStanding as RelayRow;
+pub use kith_mail::courier::RelayStanding;
 use kith_mail::event::{Deletion, Draft};
 use kith_mail::rows::{Conversation, LetterState, OutLetter};
 use kith_mesh::NodeId;
@@ -14,9 +14,6 @@ pub use kith_store::letters::{
 };
 
 use super::Refused;
-
-// Former names.
-pub use self::ConversationPosition as Place;
 
 /// How many letters are unread or under way, and the last events about letters. Published through `tokio::sync::watch`.
 /// A receiver misses events only if more than [`NEWS_MAX`] happen before it looks again.
@@ -172,7 +169,7 @@ pub struct Relays {
     /// The number of relays that letters take by default.
     pub hops: u8,
     /// Every other node that is alive, by id.
-    pub nodes: Vec<RelayRow>,
+    pub nodes: Vec<RelayStanding>,
     /// Nodes that agreed to keep letters for us.
     pub mailboxes: Vec<NodeId>,
     /// How many nodes this node keeps letters for, and how many letters it keeps.

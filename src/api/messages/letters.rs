@@ -8,7 +8,7 @@ use actix_web::web;
 use data_encoding::BASE64;
 use kith_actors::messages::{
     Acknowledge, LetterEvent, LetterWanted, LettersWanted, MailView, Portion, Pull, Push, Refused,
-    RelayRow, RelaysWanted,
+    RelayStanding, RelaysWanted,
 };
 use kith_mail::LetterId;
 use kith_mail::event::Draft;
@@ -168,8 +168,8 @@ pub(super) async fn push(
 }
 
 /// A warning if the shards of a letter cannot each take their own route to `reader`. `online` has all other live nodes.
-fn shared_routes(shards: Shards, hops: u8, reader: NodeId, online: &[RelayRow]) -> Option<String> {
-    let is_relay = |row: &&RelayRow| row.id != reader && row.volunteer && row.state == "ready";
+fn shared_routes(shards: Shards, hops: u8, reader: NodeId, online: &[RelayStanding]) -> Option<String> {
+    let is_relay = |row: &&RelayStanding| row.id != reader && row.volunteer && row.state == "ready";
     let n = shards.n;
     let why = match online.iter().filter(is_relay).count() {
         _ if hops == 0 => "the message is sent without relays".to_owned(),
@@ -472,7 +472,7 @@ mod tests {
 
     #[test]
     fn each_shard_needs_its_own_relay_and_an_online_recipient() {
-        let online = [1, 2, 3, 4].map(|n| RelayRow {
+        let online = [1, 2, 3, 4].map(|n| RelayStanding {
             id: NodeId([n; 32]),
             volunteer: n != 4,
             mailbox: true,

@@ -418,7 +418,7 @@ pub struct Kept {
 impl Relays {
     /// Makes the shape of `relays`. `label` returns the label of a node.
     pub fn of(relays: messages::Relays, label: impl Fn(&NodeId) -> String) -> Relays {
-        let relay = |row: &messages::RelayRow| Relay {
+        let relay = |row: &messages::RelayStanding| Relay {
             id: HexId(row.id),
             label: label(&row.id),
             volunteer: row.volunteer,

@@ -7,9 +7,6 @@ use serde::{Deserialize, Serialize};
 use super::index::is_within;
 use super::status::{HeldDirectory, HoldReason};
 
-// Former names.
-pub use self::DirectoryIdentity as Identity;
-
 /// Identifies a directory across restarts and remounts. A copy of the directory has another identity.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DirectoryIdentity {

@@ -16,9 +16,6 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::entry::Content;
 use super::layout::Part;
 
-// Former names.
-pub use self::DeltaPlan as Plan;
-
 /// Number of slices of a piece.
 const SLICES: usize = 128;
 /// The least average length of a chunk.

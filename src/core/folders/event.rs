@@ -32,11 +32,6 @@ use super::sharing::{ShareBook, ShareCommand, ShareError};
 use super::state::FolderState;
 use super::status::{HistoryUsage, StopReason};
 
-// Former names.
-pub use self::ApplyObstacle as Obstacle;
-pub use self::ContentPart as FilePart;
-pub use self::RateLimits as Limits;
-
 /// A folder that this node has joined.
 #[derive(Clone, Debug)]
 pub struct OpenFolder {

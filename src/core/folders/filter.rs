@@ -27,9 +27,6 @@ use super::conflict::original_of;
 use super::git::{self, is_in_git};
 use super::index::{Index, above, is_within};
 
-// Former names.
-pub use self::RuleVersions as Versions;
-
 /// The directory in each folder where kith keeps its own files. A directory of this name is never synced, at any depth.
 pub const OWN_DIRECTORY: &str = ".kith";
 /// Temporary files outside [`OWN_DIRECTORY`] begin with this text. They are never synced.

@@ -10,11 +10,6 @@ use serde::{Deserialize, Serialize};
 
 use super::index::Seen;
 
-// Former names.
-pub use self::HistoryPage as Page;
-pub use self::HistoryRecord as Record;
-pub use self::ListedRecord as Listed;
-
 pub const PAGE_RECORDS_MAX: usize = 512;
 /// Once the records of a [`HistoryPage`] have about this many bytes, no more are added.
 pub const PAGE_BYTES: usize = 32 * 1024;

@@ -6,9 +6,6 @@ use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::ops::Range;
 
-// Former names.
-pub use self::PackedItem as Item;
-
 /// A block with more bytes than this is split.
 const BLOCK_BYTES: usize = 4_096;
 /// So is one in which an insertion has passed more items than this, because a search reads them one by one.

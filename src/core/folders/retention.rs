@@ -4,9 +4,6 @@
 
 use super::history::Fate;
 
-// Former names.
-pub use self::KeptVersion as Kept;
-
 const MINUTE: u64 = 60_000;
 const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;

@@ -11,11 +11,6 @@ use super::index::{FolderPath, Seen, Stamp};
 use super::setbacks::FOLLOWED_MAX;
 use super::status::{HeldDirectory, Polling};
 
-// Former names.
-pub use self::ScanConditions as Conditions;
-pub use self::ScanTarget as Target;
-pub use self::WatchReport as Notice;
-
 /// What the system has reported about a path.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WatchReport {

@@ -16,9 +16,6 @@ use super::safety::SafetyMemo;
 use super::scan::Damage;
 use super::status::{MassChange, Presence};
 
-// Former names.
-pub use self::DamageState as Health;
-
 pub const DISMISSALS_MAX: usize = 32;
 /// A dismissal is passed on while it is at most this far from this node's clock, milliseconds.
 const DISMISSAL_MS: u64 = 30 * 24 * 3_600_000;

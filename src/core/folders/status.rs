@@ -11,10 +11,6 @@ use super::key::FolderId;
 use super::replica::status::ReplicaStatus;
 use super::safety::Safety;
 
-// Former names.
-pub use self::HeldDirectory as Hold;
-pub use self::StopReason as Stop;
-
 /// Maximum length of each list of paths in a [`FolderRow`].
 pub const PATHS_SHOWN: usize = 100;
 

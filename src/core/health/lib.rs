@@ -31,13 +31,6 @@ pub use observation::{Facts, Observation, Verdict};
 pub use publisher::Publisher;
 pub use report::{HealthReport, ReportKey, ReportKeys, Reported, Version};
 
-// Former names.
-pub use self::HealthReport as Report;
-pub use self::ListedProblem as Listed;
-pub use self::ProblemChange as Change;
-pub use self::ReportAudience as Audience;
-pub use self::SavedLedger as Saved;
-
 fn millis(duration: std::time::Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }

@@ -8,9 +8,6 @@ use serde::{Deserialize, Serialize};
 
 use super::LetterId;
 
-// Former names.
-pub use self::MailChange as Change;
-
 /// Maximum length of a reason saved with a letter, bytes; longer reasons are cut.
 pub const WHY_BYTES_MAX: usize = 256;
 

@@ -17,9 +17,6 @@ use super::Succession;
 use super::frame::{Redemption, Rejection};
 use super::statement::{ListId, Name, hash};
 
-// Former names.
-pub use self::InvitationToken as Token;
-
 /// The character after `kithjoin` in these invitations.
 pub const VERSION: char = '2';
 /// A clock that is further than this before the creation of an invitation has gone back, by an unknown amount.

@@ -64,14 +64,6 @@ use self::statement::{Signed, Statement};
 pub use self::succession::{KeySource, Succession};
 use self::sync::{Candidate, Repair};
 
-// Former names.
-pub use self::BadDeviceName as BadName;
-pub use self::CommandOutcome as Outcome;
-pub use self::ListRefusal as Refusal;
-pub use self::ListReport as Report;
-pub use self::ListRole as Role;
-pub use self::SavedMembers as Saved;
-
 /// A node without links for this long may have missed a removal.
 const ISOLATED_AFTER: Duration = Duration::from_secs(30);
 /// Number of members to which links are requested at once, to compare lists.

@@ -11,9 +11,6 @@ use super::NodeId;
 use super::address_book::AddressBook;
 use super::trust::{DenialReason, TrustRules};
 
-// Former names.
-pub use self::AccessHold as Hold;
-
 /// What a node may do in a folder, if it has the folder's key. Ordered from least to most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum FolderRole {

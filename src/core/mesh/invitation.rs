@@ -19,9 +19,6 @@ use sha2::{Digest, Sha256};
 
 use super::ip_scope::is_public;
 
-// Former names.
-pub use self::DialAddress as Place;
-
 pub const PLACES_MAX: usize = 6;
 /// The first characters of every invitation, whatever its version.
 const KIND: &str = "kithjoin";

@@ -9,9 +9,6 @@ use kith_base::backoff;
 use super::Time;
 use super::peers::{ForwardedPort, PortError};
 
-// Former names.
-pub use self::GrantedMapping as Grant;
-
 /// Maximum time between two renewals. A router that restarts forgets its mappings and may have a new address.
 const RENEW_EVERY: Duration = Duration::from_secs(120);
 /// Replaces [`RENEW_EVERY`] for an open port in low-power mode.

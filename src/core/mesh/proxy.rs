@@ -11,9 +11,6 @@ use percent_encoding::percent_decode_str;
 
 use super::ip_scope::is_public;
 
-// Former names.
-pub use self::ProxyCredentials as Credentials;
-
 /// Maximum length of a user name or password, in bytes (RFC 1929).
 const CREDENTIAL_BYTES_MAX: usize = 255;
 

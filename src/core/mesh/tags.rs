@@ -8,9 +8,6 @@ use serde::{Deserialize, Serialize};
 
 use super::record::Card;
 
-// Former names.
-pub use self::BadTagName as BadName;
-
 /// Maximum length of a tag's key, a topic, or the name of a query.
 pub const NAME_BYTES_MAX: usize = 64;
 pub const VALUE_BYTES_MAX: usize = 128;

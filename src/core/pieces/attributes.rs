@@ -12,9 +12,6 @@ use super::manifest::Manifest;
 use super::names::{self, BadFileName};
 use super::{ATTRIBUTES_BYTES_MAX, ENTRIES_MAX};
 
-// Former names.
-pub use self::SymbolicLink as Link;
-
 /// Maximum length of the target of a symbolic link, bytes. Linux does not allow longer targets.
 pub const TARGET_BYTES_MAX: usize = 4_096;
 /// The permission bits that are shared.

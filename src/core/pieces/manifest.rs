@@ -43,9 +43,6 @@ use self::bytes::LARGE;
 use super::names::{self, BadFileName};
 use super::{ENTRIES_MAX, MANIFEST_BYTES_MAX, PIECE_BYTES_MAX, PIECE_BYTES_MIN, PIECES_MAX};
 
-// Former names.
-pub use self::ManifestEntry as Entry;
-
 /// The directory whose empty subdirectories name what was left out of a share. This name is part of the format.
 pub const LEFT_OUT: &str = "left out when this was shared";
 /// Maximum number of left-out things that people are shown.

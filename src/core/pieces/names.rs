@@ -23,9 +23,6 @@
 
 use std::borrow::Cow;
 
-// Former names.
-pub use self::BadFileName as BadName;
-
 /// Maximum length of a part of a path, bytes. This is the limit of common file systems.
 pub const NAME_BYTES_MAX: usize = 255;
 pub const PATH_BYTES_MAX: usize = 1_024;

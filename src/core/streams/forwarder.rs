@@ -19,9 +19,6 @@ pub use self::connections::{Connection, LINK_WITHIN, NOT_GRANTED, NOT_OFFERED, W
 pub use self::events::{Effect, Event, Policy, StreamHandle};
 use super::frame::StreamTarget;
 
-// Former names.
-pub use self::StreamHandle as Ticket;
-
 /// Time between two retries while a connection waits.
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 

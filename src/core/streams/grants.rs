@@ -11,9 +11,6 @@ use serde::{Deserialize, Serialize};
 
 use super::offer::PortOffer;
 
-// Former names.
-pub use self::NameResolver as Directory;
-
 /// Says which key a name has now.
 #[derive(Clone, Copy)]
 pub struct NameResolver<'a> {

@@ -8,9 +8,6 @@ use std::str::FromStr;
 use kith_mesh::NodeId;
 use serde::{Deserialize, Serialize};
 
-// Former names.
-pub use self::PortOffer as Offer;
-
 /// Maximum length of a host name in bytes (RFC 1035).
 const HOST_BYTES_MAX: usize = 253;
 

@@ -12,10 +12,6 @@ use kith_base::wire::bounded::Text;
 use super::frame::TunnelStatus;
 use super::multiplexer::append;
 
-// Former names.
-pub use self::TunnelOutcome as Outcome;
-pub use self::TunnelSide as Role;
-
 /// Size up to which every replay buffer may grow, whatever other tunnels hold.
 pub const REPLAY_MIN: usize = 64 * 1024;
 /// Maximum size of one replay buffer: the largest receive window, and what waits in the stream.

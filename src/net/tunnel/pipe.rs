@@ -14,9 +14,6 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::LocalEnd;
 
-// Former names.
-pub use self::PipeOutput as Received;
-
 /// The connection's side of a pipe.
 #[derive(Debug)]
 pub struct PipeEnd {

@@ -13,9 +13,6 @@ use crc32fast::Hasher;
 use kith_folders::OWN_DIRECTORY;
 use kith_os::{File, FileType, Meta, Open, name, path_bytes};
 
-// Former names.
-pub use self::ZipArchive as Archive;
-
 /// Maximum number of files and directories in an archive, and maximum length of all their paths in bytes. Both are
 /// limited because the paths are kept in memory.
 const ENTRIES_MAX: usize = 500_000;

@@ -36,9 +36,6 @@ use super::database::{CheckLevel, DatabaseSpec, DbError, is_large};
 use super::state_dir::check_room;
 use crate::activity;
 
-// Former names.
-pub use self::ConversationPosition as Place;
-
 /// Name of the database file in the state directory.
 pub const LETTERS_FILE: &str = "letters.redb";
 const LETTERS: DatabaseSpec<MailTotals> = DatabaseSpec {

@@ -12,13 +12,6 @@ use kith_folders::filter::TEMPORARY_PREFIX;
 use kith_os::{Dir, Faults, FileType, Meta, name, unless_gone};
 use kith_pieces::names;
 
-// Former names.
-pub use self::LocalItem as Entry;
-pub use self::LocalItemKind as Kind;
-pub use self::LocalPage as Page;
-pub use self::LocalPosition as Position;
-pub use self::LocalSelection as Selection;
-
 /// An entry's place in the listing: directories first, then by name, ignoring case.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LocalPosition {

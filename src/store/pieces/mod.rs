@@ -62,13 +62,6 @@ use self::items::Items;
 use self::place::Stamp;
 use super::database::DbError;
 
-// Former names.
-pub use self::DownloadTarget as Target;
-pub use self::FileOrigin as Kind;
-pub use self::ReceivedManifest as Received;
-pub use self::StoreLimits as Limits;
-pub use self::UnfinishedDownload as Unfinished;
-
 /// The limits of the store. They may change while it runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoreLimits {

@@ -42,10 +42,6 @@ use self::watched::Watched;
 use super::state_dir::{Durability, StateDir, StateError};
 use super::{checked, unix_ms};
 
-// Former names.
-pub use self::ReplicaConversation as Conversation;
-pub use self::UnfinishedRecovery as Unfinished;
-
 /// The name of the list in the state directory.
 const LIST_FILE: &str = "replicas";
 const HEADER: &[u8] = b"kith replicas 1\n";

@@ -35,7 +35,7 @@ fn up_creates_a_private_network_and_is_idempotent() {
 fn a_new_node_is_named_after_its_host_and_uses_port_8100() {
     let home = Home::new("unused");
     home.ok(&["config", "set", "listen.router", "false"]);
-    let host = kith::os::program::host_name().unwrap_or("home".into());
+    let host = kith_os::program::host_name().unwrap_or("home".into());
     assert_eq!(home.ok(&["config", "get", "label"]).trim(), host);
     assert_eq!(home.ok(&["config", "get", "listen.port"]), "8100\n");
     let other = Home::new("unused");

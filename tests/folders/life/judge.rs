@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use kith::folders::{CONFLICT_COPIES_MAX, git};
+use kith_folders::{CONFLICT_COPIES_MAX, git};
 
 use super::people::{Id, People, Stage, claimed_id, conflict_copies, content, places};
 use super::{LAP, Life, set_rules, windows};

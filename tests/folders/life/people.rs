@@ -7,8 +7,8 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
-use kith::folders::is_conflict;
-use kith::mesh::seeded_rng::SeededRng;
+use kith_folders::is_conflict;
+use kith_mesh::seeded_rng::SeededRng;
 use rustix::fs::{CWD, OFlags, RenameFlags, renameat_with};
 
 use super::VOLUME;

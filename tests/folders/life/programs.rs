@@ -8,8 +8,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use kith::folders::is_conflict;
-use kith::folders::sqlite::database_of;
+use kith_folders::is_conflict;
+use kith_folders::sqlite::database_of;
 
 use super::{LAP, Life, NAS, judge, live};
 use crate::folders::machine::{Machine, list, noise, sync, walk};

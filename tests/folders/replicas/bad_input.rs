@@ -2,19 +2,19 @@
 
 use std::fs;
 
-use kith::folders::replica::code::RecoveryCode;
-use kith::folders::replica::encode;
-use kith::folders::replica::keys::SecretKey;
-use kith::folders::replica::protocol::{
+use kith_folders::replica::code::RecoveryCode;
+use kith_folders::replica::encode;
+use kith_folders::replica::keys::SecretKey;
+use kith_folders::replica::protocol::{
     Denial, GREETING_BYTES_MAX, Greeting, MESSAGE_BYTES_MAX, ReplicaRequest, ReplicaResponse,
     binding,
 };
-use kith::folders::ticket::FolderTicket;
-use kith::net::stream::Stream;
-use kith::net::tls::Tls;
-use kith::store::identity::Identity;
-use kith::streams::{StreamFrame, StreamTarget};
-use kith::wire::{Frame, decode, stream_data_head};
+use kith_folders::ticket::FolderTicket;
+use kith_net::stream::Stream;
+use kith_net::tls::Tls;
+use kith_store::identity::Identity;
+use kith_streams::{StreamFrame, StreamTarget};
+use kith_core::wire::{Frame, decode, stream_data_head};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;

@@ -4,8 +4,8 @@ use std::fs;
 use std::io::{self, Read};
 use std::net::{Shutdown, TcpListener, TcpStream};
 
-use kith::folders::FolderKey;
-use kith::folders::replica::code::RecoveryCode;
+use kith_folders::FolderKey;
+use kith_folders::replica::code::RecoveryCode;
 
 use super::{
     CODE, KIB, STORE, address, directory, given_code, recover, replicated, take_recovered,

@@ -5,8 +5,8 @@ use std::io::Write;
 use std::net::TcpListener;
 
 use data_encoding::HEXLOWER;
-use kith::folders::FolderKey;
-use kith::folders::ticket::FolderTicket;
+use kith_folders::FolderKey;
+use kith_folders::ticket::FolderTicket;
 use sha2::{Digest, Sha256};
 
 use super::{

@@ -5,9 +5,9 @@ use std::fs;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use kith::folders::FolderId;
-use kith::mesh::NodeId;
-use kith::store::replicas::{HostChange, ReplicaStore};
+use kith_folders::FolderId;
+use kith_mesh::NodeId;
+use kith_store::replicas::{HostChange, ReplicaStore};
 
 use super::{
     KIB, STORE, address, directory, hosted, recover, replicate, replicated, share_encrypted,

@@ -66,8 +66,6 @@ pub fn seconds(text: &str) -> Result<f64, AmountError> {
     sum(text, &TIMES, TIME_UNITS)
 }
 
-pub use self::seconds as long_seconds;
-
 /// Reads a size such as `512B`, `64MiB`, `64 MB` or `1.5GiB`, and returns its bytes, rounded down. Each number needs a
 /// unit.
 pub fn bytes(text: &str) -> Result<u64, AmountError> {

@@ -12,11 +12,6 @@ use super::search::Search;
 use crate::entry::{Content, Kind};
 use crate::index::{above, is_within};
 
-// Former names.
-pub use self::ListedItem as Listed;
-pub use self::ListingPage as Page;
-pub use self::ListingPosition as Position;
-
 pub const ITEMS_MAX: usize = 1_000;
 /// A page takes about this many bytes at most, so that it fits into a frame.
 const PAGE_BYTES: usize = 48 << 10;

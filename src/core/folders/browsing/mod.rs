@@ -36,7 +36,6 @@ use self::poll::Poll;
 use self::reading::Reading;
 pub use self::reading::{PartWanted, is_part_of};
 use self::serving::Serving;
-pub use self::{Inventory as Stock, Request as Errand};
 use super::entry::Kind;
 use super::event::Effect;
 use super::index::FolderPath;
@@ -45,11 +44,6 @@ use super::link_budget::Need;
 use super::requests::Requests;
 use super::scan::ScanConditions;
 use super::sharing::{OfferRow, Surroundings};
-
-// Former names.
-pub use self::BrowseOutcome as Outcome;
-pub use self::FreeCandidate as Candidate;
-pub use self::KeptFiles as Kept;
 
 /// Maximum number of files in one question.
 pub const COPIES_MAX: usize = 256;

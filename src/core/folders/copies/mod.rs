@@ -23,9 +23,6 @@ pub use self::reason::Reason;
 pub use self::statement::{Note, Statement};
 use super::safety::Backup;
 
-// Former names.
-pub use self::FolderActivity as Activity;
-
 /// What a device saves about the copies of a folder.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CopiesMemo {

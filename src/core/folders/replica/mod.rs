@@ -50,9 +50,6 @@ use serde::de::DeserializeOwned;
 pub use self::log::{Keyring, LogPosition};
 pub use self::parity::SECTOR;
 
-// Former names.
-pub use self::LogPosition as Position;
-
 pub const FORMAT: u8 = 1;
 
 /// The postcard encoding of a value.

@@ -11,9 +11,6 @@ use super::keys::{PublicKey, SecretKey, Signature, is_signed};
 use super::record::{ITEMS_MAX, LogHead, LogRecord};
 use crate::FolderId;
 
-// Former names.
-pub use self::ReplicaConversation as Conversation;
-
 /// Maximum length of an encoded request or response.
 pub const MESSAGE_BYTES_MAX: usize = SEALED_BYTES_MAX + (3 << 20);
 /// Maximum length of an encoded greeting.

@@ -12,7 +12,4 @@ pub use self::request::{
     FileVersion, FolderRefusal, RestoreOptions, RestoreReport, Select, Versions,
 };
 
-// Former names.
-pub use self::FolderRefusal as Refusal;
-
 const LISTED_MAX: usize = 1_000;

@@ -39,9 +39,6 @@ use super::key::FolderId;
 use super::link_budget::Need;
 use super::peer::Peers;
 
-// Former names.
-pub use self::FolderGrant as Grant;
-
 /// How long an answer is awaited. The wait doubles with each attempt.
 const ANSWER_TAKES: Duration = Duration::from_secs(2);
 const RETRY_MAX: Duration = Duration::from_secs(300);

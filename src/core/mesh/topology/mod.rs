@@ -47,9 +47,6 @@ use crate::shouts::{Moment, Pacer, Shouts};
 use crate::view::{NodeState, View};
 use crate::{ClockReading, Core, NodeId, Time};
 
-// Former names.
-pub use self::RunIdentity as Identity;
-
 pub struct Topology {
     crypto: Arc<dyn Crypto + Send + Sync>,
     pub(crate) graph: Graph,

@@ -40,12 +40,6 @@ use super::event::TransferId;
 use super::frame::PieceFrame;
 use super::{Bitmap, FileId};
 
-// Former names.
-pub use self::DeliveryDirection as Direction;
-pub use self::DeliveryObstacle as Obstacle;
-pub use self::DeliveryOutcome as Outcome;
-pub use self::HoldingState as Hold;
-
 /// Maximum number of offers or receipts in one frame.
 pub const STATEMENTS_MAX: usize = 256;
 /// How long a finished delivery is remembered. Its message may travel for 30 days, and `receive`
