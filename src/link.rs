@@ -21,4 +21,3 @@ pub use self::inbox::{Inbox, UploadError};
 pub use self::quota::QuotaError;
 pub use self::server::{Content, Ending, Event, LinkServer};
 pub use self::shared::Shared;
-

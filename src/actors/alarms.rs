@@ -3,9 +3,10 @@
 //! The module that detects a problem raises an alarm, and clears it when the problem is over.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use kith_health::Kind;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use utoipa::ToSchema;
@@ -59,7 +60,7 @@ impl Alarms {
     /// Replaces the alarms on a topic.
     pub fn set(&self, topic: Topic, alarms: impl IntoIterator<Item = Alarm>) {
         let alarms = Vec::from_iter(alarms);
-        let mut raised = self.lock();
+        let mut raised = self.0.raised.lock();
         let known = raised.entry(topic).or_default();
         if *known != alarms {
             *known = alarms;
@@ -78,21 +79,21 @@ impl Alarms {
 
     /// Clears the alarms of a kind on all topics.
     pub fn clear_kind(&self, kind: Kind) {
-        self.lock().values_mut().for_each(|alarms| alarms.retain(|alarm| alarm.0 != kind));
+        self.0.raised.lock().values_mut().for_each(|alarms| alarms.retain(|alarm| alarm.0 != kind));
         self.recheck();
     }
 
     /// The text of the first alarm on a topic.
     pub fn text(&self, topic: Topic) -> Option<String> {
-        Some(self.lock().get(&topic)?.first()?.1.clone())
+        Some(self.0.raised.lock().get(&topic)?.first()?.1.clone())
     }
 
     pub fn all(&self) -> Vec<Alarm> {
-        self.lock().values().flatten().cloned().collect()
+        self.0.raised.lock().values().flatten().cloned().collect()
     }
 
     pub fn topics(&self) -> Vec<Topic> {
-        let raised = self.lock();
+        let raised = self.0.raised.lock();
         raised.iter().filter(|(_, alarms)| !alarms.is_empty()).map(|(topic, _)| *topic).collect()
     }
 
@@ -104,11 +105,6 @@ impl Alarms {
     /// Waits for [`recheck`](Self::recheck). Only for one caller.
     pub async fn changed(&self) {
         self.0.changed.notified().await;
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Topic, Vec<Alarm>>> {
-        // No change of the map can panic halfway.
-        self.0.raised.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

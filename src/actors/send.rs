@@ -2,11 +2,11 @@
 //! may use it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use actix::dev::ToEnvelope;
 use actix::{Actor, Addr, ArbiterHandle, Context, Handler, Message, Recipient};
+use parking_lot::Mutex;
 
 /// The size of a mailbox until its actor has started, as in actix.
 const FIRST_CAPACITY: usize = 16;
@@ -37,7 +37,7 @@ where
 fn log_loss(message: &str, error: &dyn std::fmt::Display) {
     /// The time of the last log line about a loss, and the number of losses since then.
     static TOLD: Mutex<(Option<Instant>, u64)> = Mutex::new((None, 0));
-    let mut lost = TOLD.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut lost = TOLD.lock();
     if lost.0.is_some_and(|at| at.elapsed() < TELL_EVERY) {
         lost.1 += 1;
         return;

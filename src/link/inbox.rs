@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
 use kith_os::{Dir, Faults, File, unless_gone};
 use kith_store::{random_secret, unix_ms};
 use kith_text::size;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::names;
 use super::quota::{Quota, QuotaError};
@@ -74,7 +75,7 @@ impl Inbox {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn remove_abandoned(&self) -> io::Result<()> {

@@ -5,7 +5,9 @@
 //! transferred.
 
 use std::ops::{Deref, DerefMut};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 /// Alignment of a buffer. The kernel copies file pages to aligned memory up to a third faster.
 const ALIGN: usize = 64;
@@ -35,7 +37,7 @@ pub struct Buffer {
 impl BufferPool {
     pub fn take(self: &Arc<Self>, len: usize) -> Buffer {
         let fits = |memory: &Vec<u8>| (len + ALIGN..=2 * len + ALIGN).contains(&memory.len());
-        let mut free = self.free.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut free = self.free.lock();
         let found = free.iter().position(fits).map(|at| free.swap_remove(at));
         drop(free);
         let memory = found.unwrap_or_else(|| vec![0; len + ALIGN]);
@@ -45,14 +47,14 @@ impl BufferPool {
 
     /// Frees the memory of all free buffers.
     pub fn trim(&self) {
-        self.free.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.free.lock().clear();
     }
 
     fn recycle(&self, memory: Vec<u8>) {
         if memory.len() < KEPT_BYTES_MIN {
             return;
         }
-        let mut free = self.free.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut free = self.free.lock();
         let kept: usize = free.iter().map(Vec::len).sum();
         if kept + memory.len() <= KEPT_BYTES_MAX {
             free.push(memory);
@@ -103,7 +105,7 @@ mod tests {
         assert_ne!(buffers.take(1_000).as_ptr(), at, "too large to be lent for so little");
         let many: Vec<Buffer> = (0..20).map(|_| buffers.take(1 << 20)).collect();
         drop(many);
-        let kept = |b: &BufferPool| b.free.lock().unwrap().iter().map(Vec::len).sum::<usize>();
+        let kept = |b: &BufferPool| b.free.lock().iter().map(Vec::len).sum::<usize>();
         assert!(kept(&buffers) <= KEPT_BYTES_MAX);
         buffers.trim();
         assert_eq!(kept(&buffers), 0);

@@ -1,10 +1,11 @@
 //! The intervals of the daemon's periodic checks, which are longer in low-power mode.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use kith_os::clock::boot_ms;
+use parking_lot::Mutex;
 
 use super::pauses::Pauses;
 use super::session::Clock;
@@ -49,12 +50,12 @@ impl Cadence {
 
     /// Announces the next run of the one check whose delay reveals a pause.
     pub fn expect_check(&self, wait: Duration) {
-        self.pauses.lock().unwrap_or_else(PoisonError::into_inner).expect(boot_ms(), wait);
+        self.pauses.lock().expect(boot_ms(), wait);
     }
 
     /// For how long the daemon has slept or been frozen since its start.
     pub fn paused(&self) -> Duration {
-        self.pauses.lock().unwrap_or_else(PoisonError::into_inner).total(boot_ms())
+        self.pauses.lock().total(boot_ms())
     }
 }
 

@@ -1,11 +1,11 @@
 //! Compresses the file data that one link sends.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use kith_core::wire::compression::{compress, looks_compressible};
 use kith_core::wire::compression_tuner::CompressionTuner;
+use parking_lot::{Mutex, MutexGuard};
 
 /// Shared by the link's writer, which measures the link, and by the threads that read files. It keeps no data.
 #[derive(Debug, Default)]
@@ -18,8 +18,7 @@ pub struct Compressor {
 
 impl Compressor {
     fn tuner(&self) -> MutexGuard<'_, CompressionTuner> {
-        // A poisoned lock is safe to use: the tuner holds only estimates.
-        self.tuner.lock().unwrap_or_else(PoisonError::into_inner)
+        self.tuner.lock()
     }
 
     /// Turns compression on. The peer must understand it.

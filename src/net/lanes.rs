@@ -9,7 +9,7 @@
 //! Interactive streams, which have little to send, go ahead of the normal and bulk lanes.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
@@ -20,6 +20,7 @@ use kith_mesh::peers::CloseReason;
 use kith_mesh::{ConnId, NodeId};
 use kith_streams::pacing::{LOSS_PROBE_DELAY, PriorityBudget, Quantum};
 use kith_streams::{Outgoing, StreamFrame, StreamId};
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::compressor::Compressor;
@@ -175,8 +176,7 @@ impl Lanes {
     }
 
     fn queues(&self) -> MutexGuard<'_, Queues> {
-        // A poisoned lock is safe to use: no change of the queues can panic halfway.
-        self.queues.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queues.lock()
     }
 
     pub fn streams(&self) -> &Arc<LinkStreams> {

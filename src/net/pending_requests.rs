@@ -2,13 +2,13 @@
 //! the link.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use kith_base::wire::BLOCK_BYTES_MIN;
 use kith_core::wire::BlockHeader;
 use kith_core::wire::compression::{
     COMPRESSED_CHUNK_BYTES_MAX, CompressedChunk, InvalidCompression, decompress,
 };
+use parking_lot::{Mutex, MutexGuard};
 
 use super::buffers::Buffer;
 
@@ -100,8 +100,7 @@ impl IncomingBlock {
 
 impl PendingRequests {
     fn slots(&self) -> MutexGuard<'_, BTreeMap<u64, Slot>> {
-        // A poisoned lock is safe to use: no change of the slots can panic halfway.
-        self.slots.lock().unwrap_or_else(PoisonError::into_inner)
+        self.slots.lock()
     }
 
     /// Registers `request`; its answer is as long as the buffer.

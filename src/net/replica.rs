@@ -3,7 +3,7 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::select_ok;
@@ -13,6 +13,7 @@ use kith_folders::replica::protocol::{
     ReplicaResponse,
 };
 use kith_folders::replica::{decode, encode};
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Runtime};
@@ -50,12 +51,12 @@ impl Throttle {
 
     /// Sets the limit in bytes a second; 0 for none.
     pub fn set(&self, rate: u64) {
-        *self.state.lock().unwrap_or_else(PoisonError::into_inner) = (rate, Instant::now());
+        *self.state.lock() = (rate, Instant::now());
     }
 
     /// How many of these bytes may be sent next, and when if not at once.
     fn reserve(&self, bytes: usize) -> (usize, Option<Instant>) {
-        let (rate, next) = &mut *self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let (rate, next) = &mut *self.state.lock();
         let bytes = bytes.min(PORTION_BYTES);
         if *rate == 0 {
             return (bytes, None);

@@ -4,10 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use notify::event::ModifyKind;
 use notify::{Event, EventKind, RecommendedWatcher, RecursiveMode, Watcher};
+use parking_lot::Mutex;
 
 use crate::sys::fs::name::may_be_short;
 use crate::watch::Inbox;
@@ -34,10 +35,6 @@ pub(crate) struct Backend {
     shared: Arc<Shared>,
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Backend {
     pub(crate) fn new(inbox: Arc<Inbox>) -> Backend {
         Backend {
@@ -47,13 +44,13 @@ impl Backend {
     }
 
     pub(crate) fn watch(&self, directory: &Path, root: bool) -> io::Result<()> {
-        locked(&self.shared.watched).directories.insert(directory.to_owned());
+        self.shared.watched.lock().directories.insert(directory.to_owned());
         if !root {
             return Ok(());
         }
-        let mut watchers = locked(&self.watchers);
+        let mut watchers = self.watchers.lock();
         let id = Meta::of_target(directory)?.id();
-        if locked(&self.shared.watched).roots.insert(directory.to_owned(), id) == Some(id) {
+        if self.shared.watched.lock().roots.insert(directory.to_owned(), id) == Some(id) {
             return Ok(());
         }
         watchers.remove(directory);
@@ -77,9 +74,9 @@ impl Backend {
     }
 
     pub(crate) fn forget(&self, top: &Path) {
-        let mut watchers = locked(&self.watchers);
+        let mut watchers = self.watchers.lock();
         watchers.retain(|root, _| !root.starts_with(top));
-        let mut watched = locked(&self.shared.watched);
+        let mut watched = self.shared.watched.lock();
         watched.roots.retain(|root, _| !root.starts_with(top));
         let below =
             watched.directories.range(top.to_owned()..).take_while(|path| path.starts_with(top));
@@ -92,7 +89,7 @@ impl Backend {
 impl Shared {
     /// Makes the next scan of a root watch it again.
     fn invalidate(&self, root: &Path) {
-        locked(&self.watched).roots.remove(root);
+        self.watched.lock().roots.remove(root);
     }
 
     fn receive(&self, root: &Path, event: notify::Result<Event>) {
@@ -130,7 +127,7 @@ impl Shared {
     }
 
     fn is_watched(&self, root: &Path, directory: &Path) -> bool {
-        let directories = &locked(&self.watched).directories;
+        let directories = &self.watched.lock().directories;
         // Directories are registered under their shared names, which macOS may spell differently.
         directories.contains(directory)
             || directory.strip_prefix(root).is_ok_and(|inside| {

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::mem::take;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::sys::fs::watch::Backend;
@@ -39,12 +40,8 @@ pub(crate) struct Inbox {
 }
 
 impl Inbox {
-    fn lock(&self) -> MutexGuard<'_, Notices> {
-        self.notices.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn note(&self, path: PathBuf, update: impl FnOnce(&mut Change)) {
-        let mut notices = self.lock();
+        let mut notices = self.notices.lock();
         update(notices.paths.entry(path).or_default());
         if notices.paths.len() > PATHS_MAX {
             *notices = Notices { lost: true, ..Notices::default() };
@@ -55,7 +52,7 @@ impl Inbox {
 
     /// Notes that changes were missed.
     pub(crate) fn lose(&self) {
-        self.lock().lost = true;
+        self.notices.lock().lost = true;
         self.changed.notify_one();
     }
 }
@@ -86,12 +83,12 @@ impl Watcher {
     }
 
     pub fn take(&self) -> Notices {
-        take(&mut self.inbox.lock())
+        take(&mut self.inbox.notices.lock())
     }
 
     /// Whether [`Watcher::take`] has notices about a directory, or about anything below it.
     pub fn has_notices(&self, root: &Path) -> bool {
-        let Notices { paths, lost } = &*self.inbox.lock();
+        let Notices { paths, lost } = &*self.inbox.notices.lock();
         *lost
             || paths.range(root.to_owned()..).next().is_some_and(|(path, _)| path.starts_with(root))
     }
@@ -195,7 +192,7 @@ mod tests {
         let mut open = fs::File::create(path("open")).expect("made");
         open.write_all(b"one").expect("written");
         fs::write(path("closed"), "two").expect("written");
-        let change = |name| watcher.inbox.lock().paths.get(&path(name)).copied();
+        let change = |name| watcher.inbox.notices.lock().paths.get(&path(name)).copied();
         while change("closed") != Some(Change { closed: true, open: false }) {
             watcher.changed().await;
         }

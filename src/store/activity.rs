@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use kith_os::{Activity, Op};
+use parking_lot::Mutex;
 use redb::{CommitError, WriteTransaction};
 
 static DISKS: Mutex<BTreeMap<DiskContent, Arc<Activity>>> = Mutex::new(BTreeMap::new());
@@ -21,8 +22,7 @@ pub enum DiskContent {
 impl DiskContent {
     /// Makes a call, and counts it.
     pub(super) fn call<T>(self, op: Op, call: impl FnOnce() -> T) -> T {
-        let activity =
-            DISKS.lock().unwrap_or_else(PoisonError::into_inner).entry(self).or_default().clone();
+        let activity = DISKS.lock().entry(self).or_default().clone();
         let _under_way = activity.begin(op);
         call()
     }
@@ -30,7 +30,7 @@ impl DiskContent {
 
 /// The [`Activity::sample`] of each disk.
 pub fn samples() -> Vec<(DiskContent, [Option<u64>; 2])> {
-    let disks = DISKS.lock().unwrap_or_else(PoisonError::into_inner);
+    let disks = DISKS.lock();
     disks.iter().map(|(disk, activity)| (disk.clone(), activity.sample())).collect()
 }
 

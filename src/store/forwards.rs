@@ -3,11 +3,12 @@
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use kith_streams::forward_spec::ForwardSpec;
 use kith_streams::grants::Grants;
 use kith_streams::offer::PortOffer;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::state_dir::{Durability, StateDir, StateError};
@@ -68,7 +69,7 @@ impl ForwardsFile {
 
     /// Replaces the file and syncs it, unless a later revision was written meanwhile.
     pub fn write(&self, revision: u64, saved: &SavedForwards) -> Result<(), ForwardsError> {
-        let mut written = self.written.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut written = self.written.lock();
         if revision > *written {
             let text = format!("{HEADER}{}", toml::to_string(saved)?);
             self.state.write_atomic(FORWARDS_FILE, text.as_bytes(), 0o600, Durability::Synced)?;

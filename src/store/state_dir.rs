@@ -3,12 +3,12 @@
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 
 use kith_os::Op;
 use kith_os::space::Space;
 use kith_os::sync::sync_dir_of;
 use kith_os::{access, private, rename};
+use parking_lot::Mutex;
 
 use super::activity::DiskContent;
 
@@ -155,7 +155,7 @@ impl StateDir {
         mode: u32,
         durability: Durability,
     ) -> Result<(), StateError> {
-        let _one_at_a_time = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _one_at_a_time = self.writing.lock();
         let target = self.path.join(name);
         let temporary = self.path.join(format!(".{name}.new"));
         let result = DiskContent::State

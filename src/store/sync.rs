@@ -5,9 +5,9 @@ use std::fs::File;
 use std::io;
 use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use kith_os::sync::{clear_if_unreadable, sync_data};
+use parking_lot::{Mutex, MutexGuard};
 use redb::backends::FileBackend;
 use redb::{BackendError, DatabaseError, StorageBackend};
 
@@ -43,7 +43,7 @@ impl DatabaseFile {
     }
 
     fn writes(&self) -> MutexGuard<'_, BTreeMap<u64, u64>> {
-        self.writes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.writes.lock()
     }
 }
 

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use kith_os::space::Space;
 use kith_os::sync::sync_dir_of;
 use kith_os::{File, Meta, Open, canonical, name, path_bytes, path_from, rename};
 use kith_pieces::names::{BadFileName, numbered, portable, real};
+use parking_lot::{Mutex, MutexGuard};
 
 /// Maximum number of uploads at once.
 pub const UPLOADS_MAX: usize = 64;
@@ -106,7 +107,7 @@ impl Uploads {
     }
 
     fn table(&self) -> MutexGuard<'_, Table> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock()
     }
 
     fn part(&self, id: UploadId) -> PathBuf {

@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use kith_mesh::{NodeId, ParseIdError};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::forwards::ForwardsError;
@@ -59,7 +60,7 @@ impl WebGrantsFile {
 
     /// Replaces the file and syncs it, unless a later revision was written meanwhile.
     pub fn write(&self, revision: u64, grants: &WebGrants) -> Result<(), ForwardsError> {
-        let mut written = self.written.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut written = self.written.lock();
         if revision > *written {
             let grants = grants.iter().map(|(id, serial)| (id.to_string(), *serial)).collect();
             let text = format!("{HEADER}{}", toml::to_string(&Content { grants })?);

@@ -7,13 +7,13 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use aws_lc_rs::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
+use kith_core::wire::bounded::{List, Text};
+use kith_core::wire::{Frame, Hello, VERSION, decode, encode};
 use kith_mesh::gossip::{Gossip, HeartbeatMessage};
 use kith_mesh::record::{Card, Crypto, Record};
 use kith_mesh::{NodeId, Ver};
 use kith_net::tls::{Tls, server_name};
 use kith_store::identity::Identity;
-use kith_core::wire::bounded::{List, Text};
-use kith_core::wire::{Frame, Hello, VERSION, decode, encode};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;

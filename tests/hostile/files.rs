@@ -3,13 +3,13 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
+use kith_core::wire::bounded::{Blob, List};
+use kith_core::wire::{BlockHeader, Frame, decode, encode};
 use kith_mesh::gossip::HeartbeatMessage;
 use kith_mesh::peers::CloseReason;
 use kith_pieces::frame::{FilePart, HeldPieces, PieceFrame, Reject};
 use kith_pieces::manifest::{Manifest, ManifestEntry};
 use kith_pieces::{BLOCK_BYTES, FileId, holding};
-use kith_core::wire::bounded::{Blob, List};
-use kith_core::wire::{BlockHeader, Frame, decode, encode};
 use sha2::{Digest, Sha256};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::oneshot;

@@ -3,6 +3,8 @@
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
+use kith_core::wire::bounded::{List, Text};
+use kith_core::wire::{BlockHeader, Frame, GIVE_BYTES, Hello, decode, encode, is_block};
 use kith_folders::delta::Slices;
 use kith_folders::entry::Content;
 use kith_folders::frame::FolderFrame;
@@ -12,8 +14,6 @@ use kith_mesh::NodeId;
 use kith_mesh::gossip::HeartbeatMessage;
 use kith_mesh::record::{CAPABILITIES, COMPRESSION, Card, DELTAS, Record};
 use kith_pieces::BLOCK_BYTES;
-use kith_core::wire::bounded::{List, Text};
-use kith_core::wire::{BlockHeader, Frame, GIVE_BYTES, Hello, decode, encode, is_block};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 

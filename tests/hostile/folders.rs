@@ -6,6 +6,9 @@ use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::sync::mpsc;
 
+use kith_core::wire::bounded::{Blob, List, Text};
+use kith_core::wire::compression::{CompressedChunk, CompressedFrame, compress};
+use kith_core::wire::{Frame, LENGTH_BYTES, LINK_BYTES_MAX, encode};
 use kith_folders::copies::{Statement, Summary};
 use kith_folders::entry::{Content, Entry, Kind};
 use kith_folders::frame::{Absence, ENTRIES_MAX, FolderFrame, Progress};
@@ -16,9 +19,6 @@ use kith_folders::ticket::FolderTicket;
 use kith_folders::{Author, FolderId, FolderKey, Version};
 use kith_mesh::NodeId;
 use kith_pieces::frame::Reject;
-use kith_core::wire::bounded::{Blob, List, Text};
-use kith_core::wire::compression::{CompressedChunk, CompressedFrame, compress};
-use kith_core::wire::{Frame, LENGTH_BYTES, LINK_BYTES_MAX, encode};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 

@@ -1,10 +1,10 @@
 //! Invalid data before a link is established: the node closes the connection and no link is made.
 
+use kith_core::wire::bounded::{List, Text};
+use kith_core::wire::{Frame, encode};
 use kith_mesh::Ver;
 use kith_mesh::gossip::{Gossip, HeartbeatMessage};
 use kith_mesh::record::{Record, RecordBody};
-use kith_core::wire::bounded::{List, Text};
-use kith_core::wire::{Frame, encode};
 use tokio::io::AsyncWriteExt;
 
 use crate::common::wait_until;

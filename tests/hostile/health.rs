@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use kith_core::wire::bounded::List;
 use kith_health::{HealthReport, Kind, ReportKey, ReportKeys, Reported, Version};
 use kith_mesh::NodeId;
 use kith_mesh::gossip::Gossip;
 use kith_mesh::record::Record;
 use kith_store::identity::Identity;
-use kith_core::wire::bounded::List;
 
 use crate::common::{node, wait_until};
 use crate::hostile::client::{Liar, VER};

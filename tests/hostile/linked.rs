@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use kith_core::wire::Frame;
+use kith_core::wire::bounded::{Blob, List, Text};
 use kith_mesh::gossip::{Gossip, HeartbeatMessage};
 use kith_mesh::record::{
     Broadcast, Card, Crypto, Direction, LinkEntry, LinkState, Record, RecordBody, RecordKind,
@@ -10,8 +12,6 @@ use kith_mesh::record::{
 };
 use kith_mesh::{NodeId, Ver};
 use kith_store::identity::Identity;
-use kith_core::wire::Frame;
-use kith_core::wire::bounded::{Blob, List, Text};
 use tokio::net::TcpSocket;
 
 use crate::common::{wait_or_say, wait_until};

@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use kith_core::wire::bounded::List;
+use kith_core::wire::{Frame, OnionPacket, encode};
 use kith_mail::LetterId;
 use kith_mail::frame::{KeptLetterFrame, MailFrame};
 use kith_mail::keys::MailKeys;
@@ -9,8 +11,6 @@ use kith_mail::onion::{OnionHop, PacketSize, wrap};
 use kith_mail::rows::KeptLetter;
 use kith_mail::seal::{ContentKind, LetterContent, seal};
 use kith_mesh::NodeId;
-use kith_core::wire::bounded::List;
-use kith_core::wire::{Frame, OnionPacket, encode};
 
 use crate::common::{Node, text, wait_or_say, wait_until};
 use crate::hostile::client::{Hostile, Key};

@@ -3,6 +3,8 @@
 use std::fs;
 use std::sync::Arc;
 
+use kith_core::wire::bounded::{Blob, List, Text};
+use kith_core::wire::{Frame, Hello};
 use kith_mesh::NodeId;
 use kith_mesh::gossip::{Gossip, HeartbeatMessage};
 use kith_mesh::query::{
@@ -11,8 +13,6 @@ use kith_mesh::query::{
 use kith_mesh::record::{Card, Crypto, Record, domain_separated};
 use kith_mesh::tags::TagFilter;
 use kith_store::identity::Identity;
-use kith_core::wire::bounded::{Blob, List, Text};
-use kith_core::wire::{Frame, Hello};
 use serde_json::json;
 
 use crate::common::{Node, node, wait_until};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use actix::{Message, Recipient};
 use kith_folders::FolderId;
@@ -16,6 +16,7 @@ use kith_mesh::access::Access;
 use kith_mesh::{ConnId, NodeId};
 use kith_net::replica::{GREETING_WITHIN, Messages, Throttle};
 use kith_store::replicas::ReplicaStore;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::timeout;
 
@@ -59,7 +60,7 @@ pub(super) struct Users(Arc<Mutex<BTreeMap<User, Mark>>>);
 
 impl Users {
     pub fn lock(&self) -> MutexGuard<'_, BTreeMap<User, Mark>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::io;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use actix::{AsyncContext, Context};
@@ -12,6 +11,7 @@ use kith_net::session::Clock;
 use kith_net::tunnel::Attachment;
 use kith_streams::StreamTarget;
 use kith_streams::forwarder::{Event, StreamHandle};
+use parking_lot::Mutex;
 
 use super::Forwarder;
 use super::connections::News;
@@ -33,8 +33,7 @@ impl CarryRate {
 
     pub(super) fn set(&self, limit: u32) {
         if self.limit.swap(limit, Ordering::Relaxed) != limit {
-            *self.bucket.lock().unwrap_or_else(PoisonError::into_inner) =
-                TokenBucket::new(limit, limit);
+            *self.bucket.lock() = TokenBucket::new(limit, limit);
         }
     }
 
@@ -47,7 +46,7 @@ impl CarryRate {
         loop {
             let (now, next) = {
                 let now = self.clock.now();
-                let mut bucket = self.bucket.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut bucket = self.bucket.lock();
                 if bucket.next_at(bytes) <= now {
                     bucket.charge(now, bytes);
                     return;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix_rt::Arbiter;
@@ -14,6 +14,7 @@ use kith_mesh::query::{QueryAnswer, QueryHandler};
 use kith_mesh::view::View;
 use kith_settings::{DEFAULT_HOLD, Hook};
 use kith_text::program::KITH;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, broadcast, oneshot, watch};
 use tokio::time::timeout;
 
@@ -478,8 +479,7 @@ impl Dispatcher {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // The state is consistent between any two statements that can panic.
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.state.lock()
     }
 }
 

@@ -26,4 +26,3 @@ pub use kith_settings::EventKind;
 pub use process::{Run, RunOutcome};
 pub use running::StopDelay;
 pub use worker::Gate;
-

@@ -2,9 +2,11 @@
 //! slow call stops counting for the pool, so the other lanes get another thread, which ends when it is idle.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
+
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 /// A call holds up other lanes for at most this long.
 const SLOW_AFTER: Duration = Duration::from_millis(200);
@@ -91,8 +93,7 @@ impl<S> Queue<S> {
     }
 
     fn calls(&self) -> MutexGuard<'_, Calls<S>> {
-        // No change of the queue can panic halfway.
-        self.calls.lock().unwrap_or_else(PoisonError::into_inner)
+        self.calls.lock()
     }
 
     /// Ends the threads once the waiting calls are done.
@@ -179,14 +180,13 @@ impl<S: Send + Sync + 'static> Queue<S> {
                 }
                 (None, _) => is_additional.then_some(LINGER),
             };
-            (calls, timed_out) = match timeout {
-                Some(timeout) => {
-                    let woken = self.changed.wait_timeout(calls, timeout);
-                    let (calls, result) = woken.unwrap_or_else(PoisonError::into_inner);
-                    (calls, result.timed_out())
+            match timeout {
+                Some(timeout) => timed_out = self.changed.wait_for(&mut calls, timeout).timed_out(),
+                None => {
+                    self.changed.wait(&mut calls);
+                    timed_out = false;
                 }
-                None => (self.changed.wait(calls).unwrap_or_else(PoisonError::into_inner), false),
-            };
+            }
         }
     }
 }

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use actix_web::body::SizedStream;
@@ -24,6 +24,7 @@ use kith_os::File;
 use kith_store::archive::ZipArchive;
 use kith_store::local_files;
 use kith_store::local_files::range::{self, BehindEnd};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use crate::common::answers::{Answer, answer, ask, on_disk};
@@ -63,7 +64,7 @@ struct SaveLink {
 impl SaveLinks {
     pub(crate) fn make(&self, path: PathBuf, now: Instant) -> Result<String, Failure> {
         let key = random_text()?;
-        let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.links.lock();
         if links.len() >= LINKS_MAX {
             links.pop_front();
         }
@@ -73,7 +74,7 @@ impl SaveLinks {
 
     /// The file of a link. Renews the link's lifetime.
     pub(crate) fn find(&self, key: &str, now: Instant) -> Option<PathBuf> {
-        let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut links = self.links.lock();
         links.retain(|link| now.duration_since(link.used) < LINK_LIFE);
         let at = links.iter().position(|link| fits(&link.key, key).into())?;
         let link = links.remove(at)?;

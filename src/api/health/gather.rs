@@ -25,7 +25,6 @@ use kith_store::unix_ms;
 use kith_text::program::KITH;
 
 use super::shapes::Problem;
-use super::state::locked;
 use crate::common::answers::ask;
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
@@ -79,7 +78,7 @@ pub(super) async fn gather(context: &ApiContext) -> Result<Assessment, Failure> 
     let view = context.view();
     let mut own = alarms;
     own.extend(registry.problems.iter().map(|(one, text)| of_peers(*one, text, &view)));
-    own.extend(locked(&facts.health.disks).alarms());
+    own.extend(facts.health.disks.lock().alarms());
     own.extend(changed_port(context));
     own.extend(shown.is_none().then(|| unavailable("synced folders")));
     own.extend(offers.iter().flatten().map(|row| {
@@ -206,17 +205,17 @@ async fn messages(context: &ApiContext) -> Vec<Finding> {
     let patience = health.settings.borrow().unsafe_after;
     let now_ms = unix_ms();
     let news = context.mail.borrow().news.back().map_or(0, |last| last.number);
-    if !locked(&health.messages).is_stale(&context.mail.borrow(), now_ms, patience) {
-        return locked(&health.messages).findings.clone();
+    if !health.messages.lock().is_stale(&context.mail.borrow(), now_ms, patience) {
+        return health.messages.lock().findings.clone();
     }
     let wanted = LettersWanted { with: None, limit: MESSAGES_MAX };
     let Some(Ok(letters)) = briefly(&context.services.letters, wanted).await else {
         let (kind, text) = unavailable("messages");
-        let mut known = locked(&health.messages).findings.clone();
+        let mut known = health.messages.lock().findings.clone();
         known.push(Finding::of_daemon(kind, context.facts.id, text));
         return known;
     };
     let findings = undelivered(&letters.sent, &context.view(), now_ms, patience);
-    *locked(&health.messages) = SentMessages { findings: findings.clone(), read_ms: now_ms, news };
+    *health.messages.lock() = SentMessages { findings: findings.clone(), read_ms: now_ms, news };
     findings
 }

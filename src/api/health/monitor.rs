@@ -23,7 +23,6 @@ use tokio::time::timeout;
 use super::desktop;
 use super::gather::{Assessment, briefly, gather};
 use super::shapes::Problem;
-use super::state::locked;
 use crate::common::context::ApiContext;
 use crate::folders::hosting::hosted;
 use crate::http::server::ApiThread;
@@ -77,7 +76,7 @@ async fn run(context: web::Data<ApiContext>, cadence: Cadence) {
     loop {
         let began = tokio::time::Instant::now();
         view.mark_unchanged();
-        let is_busy = locked(&context.facts.health.disks).sample(context.facts.started);
+        let is_busy = context.facts.health.disks.lock().sample(context.facts.started);
         match gather(&context).await {
             // Actors that stop have no problems, and the last report must stay.
             _ if context.drain.has_begun() => std::future::pending().await,
@@ -154,7 +153,7 @@ impl Monitor {
             return;
         }
         let free_bytes = timeout(SPACE_TIMEOUT, self.free_bytes(assessment)).await.ok().flatten();
-        *locked(&self.context.facts.health.free_bytes) = free_bytes;
+        *self.context.facts.health.free_bytes.lock() = free_bytes;
         let audiences = self.audiences(&problems, assessment).await;
         let report = HealthReport {
             version: Version::current(),

@@ -11,7 +11,6 @@ use kith_text::typed::bare;
 
 use super::gather::{assess, briefly};
 use super::shapes::{AskMute, Muted, NetworkHealth};
-use super::state::locked;
 use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
@@ -62,7 +61,7 @@ async fn network_health(context: &ApiContext) -> Result<NetworkHealth, Failure> 
     let mut devices = assessment.devices();
     for device in &mut devices {
         if device.id.0 == context.facts.id {
-            device.free_bytes = *locked(&context.facts.health.free_bytes);
+            device.free_bytes = *context.facts.health.free_bytes.lock();
         } else if !device.has_report {
             let listed = versions.get(&device.id.0).filter(|version| !version.is_empty());
             device.version = listed.map(|version| version.to_string());

@@ -1,6 +1,6 @@
 //! What the monitor and the routes share.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
@@ -9,6 +9,7 @@ use kith_health::{Ledger, SavedLedger};
 use kith_settings::{HealthSettings, Secret};
 use kith_store::health::HealthFile;
 use kith_store::state_dir::Durability;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
 use super::disks::DiskWatches;
@@ -65,7 +66,7 @@ impl HealthState {
     }
 
     pub(crate) fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        locked(&self.ledger)
+        self.ledger.lock()
     }
 
     /// Saves the ledger if it has changed.
@@ -84,9 +85,4 @@ impl HealthState {
         };
         tokio::time::timeout(SAVE_TIMEOUT, save).await?
     }
-}
-
-pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // The next observation repairs whatever a panic has left.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

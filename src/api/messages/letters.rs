@@ -168,7 +168,12 @@ pub(super) async fn push(
 }
 
 /// A warning if the shards of a letter cannot each take their own route to `reader`. `online` has all other live nodes.
-fn shared_routes(shards: Shards, hops: u8, reader: NodeId, online: &[RelayStanding]) -> Option<String> {
+fn shared_routes(
+    shards: Shards,
+    hops: u8,
+    reader: NodeId,
+    online: &[RelayStanding],
+) -> Option<String> {
     let is_relay = |row: &&RelayStanding| row.id != reader && row.volunteer && row.state == "ready";
     let n = shards.n;
     let why = match online.iter().filter(is_relay).count() {

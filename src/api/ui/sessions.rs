@@ -8,7 +8,7 @@
 //! machine only here. Only hashes of the secrets are kept, in memory and on disk.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use actix_web::HttpRequest;
@@ -21,6 +21,7 @@ use kith_store::web_sessions::{
     RemoteHost, SessionSecret, WEB_SESSIONS_FILE, WebSession, WebSessions,
 };
 use kith_store::{random_secret, unix_ms};
+use parking_lot::{Mutex, MutexGuard};
 use sha2::{Digest, Sha256};
 use subtle::{Choice, ConstantTimeEq};
 
@@ -112,13 +113,13 @@ impl Sessions {
     }
 
     fn table(&self) -> MutexGuard<'_, WebSessions> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock()
     }
 
     /// Writes the table to the disk. Blocks.
     pub fn save(&self) -> Result<(), StateError> {
         let Some(state) = &self.state else { return Ok(()) };
-        let state = state.lock().unwrap_or_else(PoisonError::into_inner);
+        let state = state.lock();
         let table = self.table().clone();
         table.write(&state)
     }

@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::{Bytes, BytesMut};
 use kith_api::tunnel::frames::{PAYLOAD_MAX, TunnelFrame};
 use kith_os::stdio::close_stdout;
+use parking_lot::Mutex;
 
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
@@ -71,7 +72,7 @@ fn next_frame(socket: &mut TcpStream, buffer: &mut BytesMut) -> io::Result<Tunne
 /// The direction towards the other node.
 struct Upstream {
     /// The socket, until the EOF is sent or a write fails.
-    socket: std::sync::Mutex<Option<TcpStream>>,
+    socket: Mutex<Option<TcpStream>>,
     input_error: OnceLock<io::Error>,
 }
 
@@ -82,7 +83,7 @@ impl Upstream {
 
     /// Returns whether more may be sent. If a write fails, the other direction brings the reason.
     fn send(&self, frame: &TunnelFrame) -> bool {
-        let mut socket = self.socket.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut socket = self.socket.lock();
         let written = socket.as_mut().is_some_and(|s| s.write_all(&frame.encode()).is_ok());
         if !written || *frame == TunnelFrame::Eof {
             *socket = None;
@@ -108,7 +109,7 @@ impl Upstream {
     /// Closes the connection without an EOF frame, which resets it at the other node.
     fn abort(&self, error: io::Error) {
         self.input_error.get_or_init(|| error);
-        let socket = self.socket.lock().unwrap_or_else(std::sync::PoisonError::into_inner).take();
+        let socket = self.socket.lock().take();
         // This fails only if the connection is closed already.
         drop(socket.map(|socket| socket.shutdown(Shutdown::Both)));
     }

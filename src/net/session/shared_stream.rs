@@ -3,9 +3,10 @@
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::Encrypted;
@@ -20,19 +21,14 @@ impl SharedStream {
         SharedStream(Arc::new(Mutex::new(stream)))
     }
 
-    fn lock(&self) -> MutexGuard<'_, Encrypted> {
-        // All handles belong to one task, which a panic ends.
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Number of encrypted bytes that were received.
     pub(super) fn bytes_received(&self) -> u64 {
-        self.lock().bytes_received()
+        self.0.lock().bytes_received()
     }
 
     /// Calls `visit` with the connection below TLS.
     pub(super) fn with_transport(&self, visit: impl FnOnce(&Transport)) {
-        visit(self.lock().transport().get_ref());
+        visit(self.0.lock().transport().get_ref());
     }
 }
 
@@ -42,7 +38,7 @@ impl AsyncRead for SharedStream {
         cx: &mut Context<'_>,
         into: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut *self.lock()).poll_read(cx, into)
+        Pin::new(&mut *self.0.lock()).poll_read(cx, into)
     }
 }
 
@@ -52,7 +48,7 @@ impl AsyncWrite for SharedStream {
         cx: &mut Context<'_>,
         from: &[u8],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut *self.lock()).poll_write(cx, from)
+        Pin::new(&mut *self.0.lock()).poll_write(cx, from)
     }
 
     fn poll_write_vectored(
@@ -60,18 +56,18 @@ impl AsyncWrite for SharedStream {
         cx: &mut Context<'_>,
         from: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut *self.lock()).poll_write_vectored(cx, from)
+        Pin::new(&mut *self.0.lock()).poll_write_vectored(cx, from)
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.lock().is_write_vectored()
+        self.0.lock().is_write_vectored()
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut *self.lock()).poll_flush(cx)
+        Pin::new(&mut *self.0.lock()).poll_flush(cx)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut *self.lock()).poll_shutdown(cx)
+        Pin::new(&mut *self.0.lock()).poll_shutdown(cx)
     }
 }

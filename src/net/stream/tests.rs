@@ -1,9 +1,10 @@
 //! Compares this stream with plain tokio-rustls: given the same peer, both must report the same.
 
 use std::io::Write;
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::LazyLock;
 
 use kith_store::identity::Identity;
+use parking_lot::Mutex;
 use proptest::prelude::*;
 use rustls::{AlertDescription, ClientConnection, Connection, Error, ServerConnection};
 
@@ -75,8 +76,8 @@ impl Peer {
         peer
     }
 
-    fn noted(&self) -> std::sync::MutexGuard<'_, Noted> {
-        self.noted.lock().unwrap_or_else(PoisonError::into_inner)
+    fn noted(&self) -> parking_lot::MutexGuard<'_, Noted> {
+        self.noted.lock()
     }
 
     fn flush(&mut self) {
@@ -189,7 +190,7 @@ async fn told<S: AsyncRead + Unpin>(
         let inner = error.get_ref().and_then(|e| e.downcast_ref::<Error>()).cloned();
         (error.kind(), inner)
     });
-    let noted = noted.lock().unwrap();
+    let noted = noted.lock();
     Told { plaintext, end, heard: noted.heard.clone(), reads: noted.reads }
 }
 

@@ -1,10 +1,11 @@
 //! The channel through which the Forwarder hands streams to a running connection, or stops it. Only the latest stream
 //! is kept, so nothing can queue up.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Waker};
 
 use kith_streams::{StreamTarget, TunnelStatus};
+use parking_lot::Mutex;
 
 use crate::streams::LinkStream;
 
@@ -69,14 +70,9 @@ pub fn control() -> (Control, Commands) {
     (Control(slot.clone()), Commands(slot))
 }
 
-fn lock(slot: &Mutex<Slot>) -> MutexGuard<'_, Slot> {
-    // A poisoned lock is safe to use: no change of the slot can panic halfway.
-    slot.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Control {
     fn change(&self, change: impl FnOnce(&mut Slot)) {
-        let mut slot = lock(&self.0);
+        let mut slot = self.0.lock();
         if !slot.aborted {
             change(&mut slot);
         }
@@ -113,19 +109,19 @@ impl Drop for Control {
 impl Commands {
     /// Takes the next command. The task is woken by later ones.
     pub(super) fn take(&mut self, cx: &Context<'_>) -> Option<Command> {
-        let mut slot = lock(&self.0);
+        let mut slot = self.0.lock();
         slot.waker = Some(cx.waker().clone());
         let attach = slot.attachment.take().map(Command::Attach);
         attach.or_else(|| slot.stop.take().map(Command::Stop))
     }
 
     pub(super) fn is_aborted(&self) -> bool {
-        lock(&self.0).aborted
+        self.0.lock().aborted
     }
 
     /// Refuses the stream that waits here, because the connection is over.
     pub fn refuse(self, why: &str) {
-        let waiting = lock(&self.0).attachment.take();
+        let waiting = self.0.lock().attachment.take();
         if let Some(attachment) = waiting {
             attachment.refuse(why);
         }

@@ -7,8 +7,8 @@ use std::os::windows::io::{AsRawHandle, OwnedHandle};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, ExitStatus};
 use std::ptr::null;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use windows_sys::Win32::Storage::FileSystem::{
     FILE_BASIC_INFO, FileBasicInfo, GetFileInformationByHandleEx,
 };
@@ -126,7 +126,7 @@ pub(crate) fn redirect_output(file: &File) -> io::Result<()> {
     let handle = file.as_raw_handle();
     // No thread may be writing to the previous handle when it is closed.
     let _streams = (io::stdout().lock(), io::stderr().lock());
-    let _previous = CURRENT.lock().unwrap_or_else(PoisonError::into_inner).replace(file);
+    let _previous = CURRENT.lock().replace(file);
     // SAFETY: the handle stays open until it is replaced.
     unsafe {
         check(SetStdHandle(STD_OUTPUT_HANDLE, handle))?;

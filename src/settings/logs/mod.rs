@@ -7,7 +7,7 @@ mod writer;
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::io::{IsTerminal, Write};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, OnceLock};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use env_logger::fmt::Formatter;
@@ -15,6 +15,7 @@ use env_logger::fmt::style::AnsiColor;
 use env_logger::{Target, WriteStyle};
 use log::kv::{Error, Key, Value, VisitSource};
 use log::{Level, LevelFilter, Log, Metadata, Record};
+use parking_lot::{Mutex, RwLock};
 use regex_lite::Regex;
 use serde::{Deserialize, Serialize};
 use serde_json::Map;
@@ -74,7 +75,7 @@ static OUTPUT: Mutex<Option<Box<dyn Write + Send>>> = Mutex::new(None);
 
 /// Writes the log to `output` in place of standard error. Has no effect after the first [`set`].
 pub fn redirect(output: impl Write + Send + 'static) {
-    *OUTPUT.lock().unwrap_or_else(PoisonError::into_inner) = Some(Box::new(output));
+    *OUTPUT.lock() = Some(Box::new(output));
 }
 
 /// Checks log levels: a list such as `info,kith::net=debug`, or `off`. A regular expression may follow after a slash.
@@ -90,7 +91,7 @@ fn split(text: &str) -> (&str, Option<Result<Regex, regex_lite::Error>>) {
 /// Starts logging, or changes levels and format. `levels` should have passed [`check`]; invalid parts are ignored.
 pub fn set(levels: &str, format: Format) {
     let logs = LOGS.get_or_init(|| {
-        let output = OUTPUT.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let output = OUTPUT.lock().take();
         let writer = Writer::to(output.unwrap_or_else(|| Box::new(std::io::stderr()))).ok();
         Logs {
             printer: RwLock::new(printer(levels, format, writer.clone())),
@@ -101,7 +102,7 @@ pub fn set(levels: &str, format: Format) {
     });
     let printer = printer(levels, format, logs.writer.clone());
     let most = printer.logger.filter();
-    *logs.printer.write().unwrap_or_else(PoisonError::into_inner) = printer;
+    *logs.printer.write() = printer;
     // Fails only if a test in the same process has set a logger before.
     let _ = log::set_logger(logs);
     log::set_max_level(most);
@@ -189,7 +190,7 @@ impl<'kvs> VisitSource<'kvs> for Fields<'_> {
 impl Logs {
     fn keep(&self, level: Level, target: &str, text: String) {
         // Locked until the line is stored, so that numbers are in order.
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = self.kept.lock();
         *kept += 1;
         let line = Line {
             number: *kept,
@@ -243,13 +244,13 @@ impl Log for Logs {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         let target = public_target(metadata.target());
         let metadata = Metadata::builder().level(metadata.level()).target(&target).build();
-        self.printer.read().unwrap_or_else(PoisonError::into_inner).logger.enabled(&metadata)
+        self.printer.read().logger.enabled(&metadata)
     }
 
     fn log(&self, record: &Record<'_>) {
         let target = public_target(record.target());
         let record = &record.to_builder().target(&target).build();
-        let printer = self.printer.read().unwrap_or_else(PoisonError::into_inner);
+        let printer = self.printer.read();
         let fits = |pattern: &Regex| pattern.is_match(&record.args().to_string());
         if !printer.logger.matches(record) || !printer.pattern.iter().all(fits) {
             return;
@@ -261,7 +262,7 @@ impl Log for Logs {
     }
 
     fn flush(&self) {
-        self.printer.read().unwrap_or_else(PoisonError::into_inner).logger.flush();
+        self.printer.read().logger.flush();
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::io::{self, ErrorKind};
 use std::path::{Component, Path, PathBuf};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use kith_folders::filter::{Ignoring, Selection};
 use kith_folders::index::FolderPath;
@@ -18,7 +18,7 @@ use kith_pieces::names::{check_path, portable_path};
 use super::FolderStore;
 use super::guard::{MARKER, Privacy, marker_text, read_marker, resolved, write_marker};
 use super::root::holds_state;
-use super::site::{Options, Site, locked};
+use super::site::{Options, Site};
 use super::tables::{Folder, Item};
 use crate::database::{DbError, encode};
 use crate::unix_ms;
@@ -130,7 +130,7 @@ pub(super) fn unusable(path: &Path) -> impl Fn(io::Error) -> AddError {
 impl FolderStore {
     /// Turns a directory into a folder.
     pub fn add(&self, new: &NewFolder) -> Result<Folder, AddError> {
-        let _placing = locked(&self.0.placing);
+        let _placing = self.0.placing.lock();
         let id = new.key.id();
         let path = resolved(&new.path);
         if let Some(site) = self.site(&id) {
@@ -204,11 +204,7 @@ impl FolderStore {
 
     pub(super) fn install(&self, folder: Folder) -> Result<Folder, AddError> {
         let site = Site::load(folder.clone(), Arc::clone(&self.0.shared))?;
-        self.0
-            .sites
-            .write()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(site.id, Arc::new(site));
+        self.0.sites.write().insert(site.id, Arc::new(site));
         Ok(folder)
     }
 
@@ -221,7 +217,7 @@ impl FolderStore {
             .sites()
             .into_iter()
             .filter(|site| site.id != *id)
-            .map(|site| locked(&site.real_root).clone());
+            .map(|site| site.real_root.lock().clone());
         match others.into_iter().find(|other| path.starts_with(other) || other.starts_with(path)) {
             Some(other) => Err(AddError::Nested { path: path.to_owned(), other }),
             None => Ok(()),
@@ -231,8 +227,7 @@ impl FolderStore {
     /// Forgets a folder. Its files and their history stay.
     pub fn remove(&self, id: &FolderId) -> Result<(), DbError> {
         self.0.shared.tables.leave_folder(id, unix_ms())?;
-        let Some(site) = self.0.sites.write().unwrap_or_else(PoisonError::into_inner).remove(id)
-        else {
+        let Some(site) = self.0.sites.write().remove(id) else {
             return Ok(());
         };
         self.0.shared.watcher.forget(&site.root);
@@ -262,7 +257,7 @@ impl FolderStore {
         let roots: Vec<(PathBuf, &Site)> = sites
             .iter()
             .flat_map(|site| {
-                [site.root.clone(), locked(&site.real_root).clone()].map(|root| (root, &**site))
+                [site.root.clone(), site.real_root.lock().clone()].map(|root| (root, &**site))
             })
             .collect();
         let containing = |path: &Path| roots.iter().find(|(root, _)| path.starts_with(root));
@@ -288,7 +283,7 @@ impl FolderStore {
         let inside = portable_path(&names.join(&b'/')).map_err(|_| AddError::BadPath)?;
         if !inside.is_empty()
             && (check_path(&inside).is_err()
-                || locked(&site.guard).conditions().filter.is_private(&inside))
+                || site.guard.lock().conditions().filter.is_private(&inside))
         {
             return Err(AddError::BadPath);
         }
@@ -303,8 +298,8 @@ impl FolderStore {
     pub fn relocate(&self, id: &FolderId, to: &Path) -> Result<Folder, AddError> {
         let site = self.existing(id)?;
         let to = resolved(to);
-        let _applying = locked(&site.applying);
-        let _placing = locked(&self.0.placing);
+        let _applying = site.applying.lock();
+        let _placing = self.0.placing.lock();
         self.check_place(&to, id)?;
         let from = resolved(&site.root);
         let target = unless_gone(Dir::open(&to, &self.0.shared.faults)).map_err(unusable(&to))?;
@@ -359,7 +354,7 @@ impl FolderStore {
     }
 
     pub fn options(&self, id: &FolderId) -> Options {
-        self.site(id).map(|site| locked(&site.options).clone()).unwrap_or_default()
+        self.site(id).map(|site| site.options.lock().clone()).unwrap_or_default()
     }
 
     /// Changes the options of a folder. Nothing changes unless they are saved.
@@ -373,7 +368,7 @@ impl FolderStore {
 
     /// What a folder ignores besides its rules. This does not block.
     pub fn ignoring(&self, id: &FolderId) -> Ignoring {
-        self.site(id).map(|site| *locked(&site.ignoring)).unwrap_or_default()
+        self.site(id).map(|site| *site.ignoring.lock()).unwrap_or_default()
     }
 
     /// Changes what a folder ignores besides its rules. Nothing changes unless it is saved.

@@ -22,7 +22,7 @@ use super::database::Database;
 use super::freeing;
 use super::listers::Source;
 use super::root::{Place, Root};
-use super::site::{Site, locked};
+use super::site::Site;
 use super::stamp::stamp;
 use super::walk::{Tolerance, Walk};
 use crate::pieces::place::split;
@@ -101,7 +101,7 @@ fn visit(site: &Site, path: &str, mut visit: impl FnMut(&str, Row)) -> io::Resul
 
 /// The page for a member. It has nothing that is private, held or ignored.
 fn published(site: &Site, query: &ListQuery) -> io::Result<ListingPage> {
-    let conditions = locked(&site.guard).conditions();
+    let conditions = site.guard.lock().conditions();
     let source = Source { folder: site.id, epoch: conditions.epoch, is_published: true };
     site.shared.listers.page(source, query, |lister| {
         visit(site, &query.path, |path, Row { entry, local_change, .. }| {

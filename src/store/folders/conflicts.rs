@@ -21,7 +21,7 @@ use super::hash::kind_of;
 use super::history::History;
 use super::leftovers::FoundFile;
 use super::root::{Place, Root};
-use super::site::{Site, locked};
+use super::site::Site;
 use super::stamp::{is_as_it_was, stamp};
 use super::tables::{Change, HistoryRow};
 use crate::pieces::place::split;
@@ -161,7 +161,7 @@ impl FolderStore {
     ) -> Result<[FolderPath; 2], ConflictError> {
         let site = self.site_or_error(id)?;
         loosen_references(&site, copy)?;
-        let _applying = locked(&site.applying);
+        let _applying = site.applying.lock();
         let pair = Pair::open(&site, copy)?;
         pair.check_movable(*resolution != Resolution::Current)?;
         if pair.state() != state {
@@ -189,7 +189,7 @@ fn loosen_references(site: &Site, copy: &str) -> io::Result<()> {
     if !GitFile::of(copy).is_some_and(GitFile::may_be_packed) {
         return Ok(());
     }
-    let _applying = locked(&site.applying);
+    let _applying = site.applying.lock();
     let mut sides = Vec::new();
     for path in winner_of(copy).into_iter().chain([copy.to_owned()]) {
         sides.extend(git::row(site, &path)?.map(|row| (path, row)));

@@ -12,7 +12,7 @@ use super::FolderStore;
 use super::browsing::open_root;
 use super::database::{Database, is_companion};
 use super::git::packed;
-use super::site::{Site, locked};
+use super::site::Site;
 use super::stamp::provisional;
 use crate::pieces::place::split;
 
@@ -21,7 +21,7 @@ impl FolderStore {
     pub fn on_disk(&self, id: &FolderId, path: &str) -> io::Result<OnDisk> {
         let site = self.site_or_error(id)?;
         let mut disk = OnDisk {
-            is_private: is_covered(path, &locked(&site.guard).saved.withheld),
+            is_private: is_covered(path, &site.guard.lock().saved.withheld),
             ..OnDisk::default()
         };
         let failure =

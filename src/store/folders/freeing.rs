@@ -21,7 +21,7 @@ use super::git::packed::{self, Leaving};
 use super::hash::kind_of;
 use super::history::surface;
 use super::root::{Place, Root};
-use super::site::{Site, locked};
+use super::site::Site;
 use super::stamp::{is_as_it_was, stamp};
 use super::walk::{Tolerance, Walk};
 use crate::pieces::place::split;
@@ -62,13 +62,13 @@ fn recover(root: &Root, path: &str) -> io::Result<()> {
     let aside = aside_name(path);
     let Some(meta) = unless_gone(place.dir.stat(&aside))? else { return Ok(()) };
     // Another command may be freeing it right now.
-    let _applying = locked(&root.site.applying);
+    let _applying = root.site.applying.lock();
     unless_gone(surface((&place.dir, &aside, &meta), &place, path)).map(drop)
 }
 
 /// The same for all files that an interrupted command was returning to on demand.
 pub(super) fn recover_all(site: &Site) -> io::Result<()> {
-    let selection = locked(&site.options).selection.clone();
+    let selection = site.options.lock().selection.clone();
     if !selection.has_on_demand() {
         return Ok(());
     }
@@ -156,7 +156,7 @@ pub(super) fn inventory(
     visited.map_err(io::Error::other)?;
     // A rule below the freed path may say otherwise.
     files.retain(|(path, _)| root.conditions.filter.selection.excludes(path) != scope.on_demand);
-    let applying = locked(&site.applying);
+    let applying = site.applying.lock();
     let leaving = files.iter().map(|(path, kind)| Leaving { path, kind, is_removed: true });
     packed::loosen(root, leaving).1.into_values().next().map_or(Ok(()), Err)?;
     drop(applying);
@@ -202,7 +202,7 @@ pub(super) fn remove(site: &Site, files: &[FreeCandidate]) -> io::Result<Vec<Opt
     if files.is_empty() {
         return Ok(Vec::new());
     }
-    let _applying = locked(&site.applying);
+    let _applying = site.applying.lock();
     // After a restart, a file that is still in the saved index would count as deleted.
     if let Some(why) = site.tables().save_error() {
         return Err(io::Error::other(format!("the index cannot be saved: {why}")));

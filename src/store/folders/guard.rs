@@ -24,7 +24,7 @@ use kith_os::{Dir, FileSystem, Meta, canonical, is_gone, unless_gone};
 use serde::{Deserialize, Serialize};
 
 pub(super) use self::rules::{Covered, Replaced, link_to_rules};
-use super::site::{Site, locked};
+use super::site::Site;
 use super::tables::{Item, Tables};
 use crate::database::DbError;
 use crate::{boot_ms, paths, unix_ms};
@@ -211,7 +211,7 @@ impl Site {
 
     /// Opens the root, compares it with the anchors and reads the rules.
     pub fn inspect(&self) -> Result<(Dir, Arc<ScanConditions>), StopReason> {
-        let guard = &mut *locked(&self.guard);
+        let guard = &mut *self.guard.lock();
         let root = self.open_marked().inspect_err(|_| guard.compared = false)?;
         self.observe_root(guard, &root).map_err(disk_stop)?;
         self.observe_rule_file(guard, Some(&root), RULES_FILE)
@@ -253,7 +253,7 @@ impl Site {
     /// Raises the generation on the disk, and returns it. The file is not synced: after a loss of power the folder may
     /// look restored, which only holds changes.
     pub fn advance_generation(&self) -> io::Result<u64> {
-        let mut guard = locked(&self.guard);
+        let mut guard = self.guard.lock();
         let root = self.open_marked().map_err(|_| io::Error::from(io::ErrorKind::NotFound))?;
         // The clock only helps to tell two restored backups apart.
         let generation = self.observe_root(&mut guard, &root)?.saturating_add(1).max(unix_ms());
@@ -268,7 +268,7 @@ impl Site {
 
     /// Notes in the folder itself that paths stop being synced. A missing root has no files to delete.
     pub fn count_exclusion(&self) {
-        let mut guard = locked(&self.guard);
+        let mut guard = self.guard.lock();
         let Ok(root) = self.open_marked() else { return };
         let counted = self.observe_root(&mut guard, &root).and_then(|_| {
             guard.saved.exclusions = guard.saved.exclusions.saturating_add(1);
@@ -284,7 +284,7 @@ impl Site {
 
     /// Makes sure that a rollback of the state is noticed, before excluded files are removed.
     pub fn secure_exclusions(&self) -> io::Result<()> {
-        let guard = locked(&self.guard);
+        let guard = self.guard.lock();
         let root = self.open_marked().map_err(|stop| io::Error::other(stop.to_string()))?;
         let own = root.child(OWN_DIRECTORY.as_bytes())?;
         if read_number(&own, EXCLUSIONS)? < guard.saved.exclusions {
@@ -350,8 +350,8 @@ impl Site {
                 filter = Arc::new(new);
                 changed = true;
             }
-            *locked(&self.ignoring) = guard.privacy.ignoring;
-            *locked(&self.withheld) =
+            *self.ignoring.lock() = guard.privacy.ignoring;
+            *self.withheld.lock() =
                 guard.saved.withheld.iter().take(PATHS_SHOWN).cloned().collect();
         }
         if changed {
@@ -369,7 +369,7 @@ impl Site {
         Filter {
             rules: guard.privacy.files.tree(versions),
             ignoring: guard.privacy.ignoring,
-            selection: locked(&self.options).selection.without(&guard.saved.withheld),
+            selection: self.options.lock().selection.without(&guard.saved.withheld),
             private: guard.private.union(&guard.found_private).cloned().collect(),
             tracked: guard.tracked.synced.clone(),
         }
@@ -397,7 +397,7 @@ impl Site {
         &self,
         change: impl FnOnce(&mut Anchors, &ScanConditions) -> bool,
     ) -> Arc<ScanConditions> {
-        let guard = &mut *locked(&self.guard);
+        let guard = &mut *self.guard.lock();
         if change(&mut guard.saved.anchors, &guard.conditions) {
             guard.observed = true;
             self.publish(guard);
@@ -407,7 +407,7 @@ impl Site {
 
     /// Leaves out a state directory that a scan has come across.
     pub fn keep_private(&self, path: &str) {
-        let mut guard = locked(&self.guard);
+        let mut guard = self.guard.lock();
         if guard.found_private.insert(path.to_ascii_lowercase()) {
             guard.filter_changed = true;
             self.publish(&mut guard);
@@ -416,7 +416,7 @@ impl Site {
 
     /// Notes whether a git repository has a format that this version does not know.
     pub fn set_unknown_format(&self, repository: &str, is_unknown: bool) {
-        let guard = &mut *locked(&self.guard);
+        let guard = &mut *self.guard.lock();
         let all = &mut guard.unknown_repositories;
         let is_new =
             if is_unknown { all.insert(repository.to_owned()) } else { all.remove(repository) };
@@ -448,7 +448,7 @@ impl Site {
         &self,
         excluded: &BTreeSet<String>,
     ) -> Result<Arc<ScanConditions>, DbError> {
-        let guard = &mut *locked(&self.guard);
+        let guard = &mut *self.guard.lock();
         self.change_privacy(guard, |guard| {
             excluded.iter().for_each(|path| self.mark(guard, path))
         })?;
@@ -460,7 +460,7 @@ impl Site {
         &self,
         paths: &BTreeSet<String>,
     ) -> Result<Arc<ScanConditions>, DbError> {
-        let guard = &mut *locked(&self.guard);
+        let guard = &mut *self.guard.lock();
         self.change_privacy(guard, |guard| {
             guard.saved.withheld.retain(|other| !is_covered(other, paths));
             self.release_marks(guard);
@@ -474,7 +474,7 @@ impl Site {
         &self,
         change: impl FnOnce(&mut Ignoring),
     ) -> Result<Arc<ScanConditions>, DbError> {
-        let guard = &mut *locked(&self.guard);
+        let guard = &mut *self.guard.lock();
         self.change_privacy(guard, |Guard { privacy, tracked, .. }| {
             change(&mut privacy.ignoring);
             tracked.forget_readings("");
@@ -483,7 +483,7 @@ impl Site {
                 tracked.clear();
             }
         })?;
-        *locked(&self.ignoring) = guard.privacy.ignoring;
+        *self.ignoring.lock() = guard.privacy.ignoring;
         Ok(guard.conditions())
     }
 }

@@ -2,7 +2,6 @@
 //! is the hash of the list of their hashes.
 
 use std::io;
-use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 use kith_base::wire::bounded::Text;
@@ -10,6 +9,7 @@ use kith_folders::entry::{Content, Kind};
 use kith_folders::layout::{HASH_BYTES, Part};
 use kith_os::{CAPABILITIES, Dir, File, FileType, Meta};
 use kith_pieces::sha256::{Hasher, Method};
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 
 /// Bytes of a piece that are read at once.
@@ -125,7 +125,7 @@ pub(super) fn share_work<'a, T: Sync, R: Send>(
     work: impl Fn(&dyn Fn() -> Option<&'a [T]>) -> io::Result<Vec<R>> + Sync,
 ) -> io::Result<Vec<R>> {
     let groups = Mutex::new(pieces.chunks(at_once));
-    let next = || groups.lock().unwrap_or_else(PoisonError::into_inner).next();
+    let next = || groups.lock().next();
     thread::scope(|scope| {
         let second = (pieces.len() > PIECES_ALONE).then(|| scope.spawn(|| work(&next)));
         let mut done = work(&next)?;

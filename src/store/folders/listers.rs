@@ -2,13 +2,11 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use kith_folders::FolderId;
 use kith_folders::browsing::listing::{ITEMS_MAX, ListQuery, Lister, ListingPage};
-
-use super::site::locked;
+use parking_lot::Mutex;
 
 /// How many items one pass collects. Each takes about 300 bytes until its page is read.
 const AHEAD_ITEMS: usize = 25_000;
@@ -54,7 +52,7 @@ impl Listers {
         };
         let page = lister.finish();
         if is_long {
-            let mut kept = locked(&self.0);
+            let mut kept = self.0.lock();
             kept.push_front((source, made_at, lister));
             kept.truncate(KEPT_MAX);
         }
@@ -63,7 +61,7 @@ impl Listers {
 
     /// Removes the listing of a query, and returns it if it has the page. It never has the first.
     fn take(&self, source: Source, query: &ListQuery) -> Option<(Instant, Lister)> {
-        let mut kept = locked(&self.0);
+        let mut kept = self.0.lock();
         kept.retain(|(_, made_at, _)| made_at.elapsed() < KEPT_FOR);
         let at = kept.iter().position(|(of, _, lister)| *of == source && lister.is_for(query))?;
         let (_, made_at, lister) = kept.remove(at)?;

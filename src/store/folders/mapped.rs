@@ -2,12 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use kith_os::{canonical, processes};
-
-use super::site::locked;
+use parking_lot::Mutex;
 
 /// The result of the last look at all processes, and when that began.
 #[derive(Debug, Default)]
@@ -20,7 +18,7 @@ impl MappedFiles {
         let asked = Instant::now();
         // The scan reports a directory that cannot be reached.
         let Ok(directory) = canonical(directory) else { return Vec::new() };
-        let mut last = locked(&self.0);
+        let mut last = self.0.lock();
         last.take_if(|(begun, _)| *begun + max_age <= asked);
         let (_, files) = last.get_or_insert_with(|| {
             let begun = Instant::now();

@@ -51,7 +51,7 @@ mod walk;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 
 use kith_folders::entry::Content;
 use kith_folders::event::{
@@ -75,6 +75,7 @@ use kith_os::{Faults, is_full, is_gone, path_from};
 use kith_pieces::frame::Reject;
 use kith_pieces::names::check_path;
 use kith_pieces::sha256::{self, Method};
+use parking_lot::{Mutex, RwLock};
 
 pub use self::accept::{AcceptMode, Destination};
 pub use self::admin::{AddError, NewFolder};
@@ -87,7 +88,7 @@ pub use self::rules_file::RulesFile;
 use self::scanner::Scanner;
 pub use self::selecting::Choice;
 pub use self::site::Options;
-use self::site::{Shared, Site, locked};
+use self::site::{Shared, Site};
 pub use self::skipped::SKIPPED_MAX;
 use self::snapshots::Snapshots;
 use self::sources::Opener;
@@ -169,11 +170,11 @@ impl FolderStore {
     }
 
     fn site(&self, id: &FolderId) -> Option<Arc<Site>> {
-        self.0.sites.read().unwrap_or_else(PoisonError::into_inner).get(id).cloned()
+        self.0.sites.read().get(id).cloned()
     }
 
     fn sites(&self) -> Vec<Arc<Site>> {
-        self.0.sites.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
+        self.0.sites.read().values().cloned().collect()
     }
 
     fn site_or_error(&self, id: &FolderId) -> io::Result<Arc<Site>> {
@@ -209,10 +210,10 @@ impl FolderStore {
         }
         site.resolve_root();
         site.partials.release_all();
-        *locked(&site.abilities) = None;
+        *site.abilities.lock() = None;
         site.history.reconcile_soon();
         // A folder that cannot be opened is stopped by its first scan, and recalled again when it is back.
-        locked(&site.unfinished).recovered = false;
+        site.unfinished.lock().recovered = false;
         if !paused && let Err(error) = Applier::recover(&site) {
             log::debug!("interrupted changes in {} are not finished: {error}", site.root.display());
         }
@@ -286,7 +287,7 @@ impl FolderStore {
         mut send: impl FnMut(Event),
     ) -> Result<ScanReport, StopReason> {
         let site = self.site(id).ok_or(StopReason::RootMissing)?;
-        if scope != Scope::Probe && !locked(&site.unfinished).recovered {
+        if scope != Scope::Probe && !site.unfinished.lock().recovered {
             // A file that an interrupted change has displaced would count as deleted.
             site.inspect()?;
             return Err(StopReason::Disk("interrupted changes cannot be finished".to_owned()));
@@ -312,7 +313,7 @@ impl FolderStore {
         let Some(site) = self.site(id) else { return LeftOut::default() };
         LeftOut {
             skipped: site.skipped.all(&site.root),
-            withheld: locked(&site.withheld).clone(),
+            withheld: site.withheld.lock().clone(),
             unselected: site.unselected.all(&site.root).into_iter().map(|(path, _)| path).collect(),
         }
     }
@@ -320,13 +321,13 @@ impl FolderStore {
     /// Adds the files in the paths that were excluded to free their space. This does not block.
     pub fn add_excluded_files(&self, id: &FolderId, safety: &mut Safety) {
         if let Some(site) = self.site(id) {
-            locked(&site.unfreed).values().for_each(|more| safety.add_excluded(more));
+            site.unfreed.lock().values().for_each(|more| safety.add_excluded(more));
         }
     }
 
     /// The space that was usable when a file of a folder last did not fit. This does not block.
     pub fn usable_bytes(&self, id: &FolderId) -> u64 {
-        self.site(id).map_or(0, |site| *locked(&site.usable_bytes))
+        self.site(id).map_or(0, |site| *site.usable_bytes.lock())
     }
 
     /// A [sample](kith_os::Activity::sample) of the calls on a folder's disk. It never blocks.
@@ -474,7 +475,7 @@ impl FolderStore {
         if tidy.full {
             site.tables().collect_lists(id, &site.partials.hashes()).map_err(io::Error::other)?;
         }
-        Ok((usage, open || has_spare_snapshot || !locked(&site.unfinished).is_empty()))
+        Ok((usage, open || has_spare_snapshot || !site.unfinished.lock().is_empty()))
     }
 
     /// A page of the versions at and below a path. `member`: whether it is for another node.

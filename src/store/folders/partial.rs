@@ -3,20 +3,20 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use kith_folders::entry::Content;
 use kith_folders::index::FolderPath;
 use kith_folders::layout::{HASH_BYTES, Part};
 use kith_os::{Dir, File, unless_gone};
 use kith_pieces::sha256::{self, Method};
+use parking_lot::{Mutex, RwLock};
 use sha2::{Digest, Sha256};
 
 use super::delta::Delta;
 use super::hash::{self, Piece};
 use super::history::Claim;
-use super::site::locked;
 
 /// Pieces that are copied from another file are read in groups of up to this many bytes. A longer piece is read alone.
 const COPIED_BYTES: u64 = 8 << 20;
@@ -125,7 +125,7 @@ pub(super) fn partial_name(path: &str) -> Vec<u8> {
 /// The hash of a piece of zeros. Pieces have few lengths.
 fn hash_of_zeros(bytes: u64) -> Hash {
     static KNOWN: Mutex<BTreeMap<u64, Hash>> = Mutex::new(BTreeMap::new());
-    *locked(&KNOWN).entry(bytes).or_insert_with(|| Sha256::digest(vec![0; bytes as usize]).into())
+    *KNOWN.lock().entry(bytes).or_insert_with(|| Sha256::digest(vec![0; bytes as usize]).into())
 }
 
 impl Registry {
@@ -153,17 +153,17 @@ impl Registry {
 
 impl Partials {
     pub fn get(&self, path: &str, content: Content) -> Option<Arc<Partial>> {
-        let registry = locked(&self.registry);
+        let registry = self.registry.lock();
         registry.by_path.get(path).filter(|partial| partial.content == content).cloned()
     }
 
     /// Forgets what is known about the partial file of a path. The file stays. This never waits for the disk.
     pub fn release(&self, path: &str) {
-        locked(&self.registry).remove(path);
+        self.registry.lock().remove(path);
     }
 
     pub fn release_all(&self) {
-        let mut registry = locked(&self.registry);
+        let mut registry = self.registry.lock();
         while let Some(path) = registry.by_path.keys().next().cloned() {
             registry.remove(&path);
         }
@@ -171,12 +171,12 @@ impl Partials {
 
     /// The hashes of the contents that are being fetched.
     pub fn hashes(&self) -> Vec<Hash> {
-        locked(&self.registry).by_path.values().map(|partial| partial.content.hash).collect()
+        self.registry.lock().by_path.values().map(|partial| partial.content.hash).collect()
     }
 
     /// The files in the history that are about to be renamed.
     pub fn claims(&self) -> BTreeSet<(String, u64)> {
-        locked(&self.registry).claims.clone()
+        self.registry.lock().claims.clone()
     }
 
     /// Disk space that the files are yet to take.
@@ -188,8 +188,8 @@ impl Partials {
     /// by an earlier attempt.
     pub fn begin(&self, path: &FolderPath, content: Content, claims: Vec<Claim>) -> Arc<Partial> {
         let name = partial_name(path);
-        let unused = locked(&self.unused);
-        let mut registry = locked(&self.registry);
+        let unused = self.unused.lock();
+        let mut registry = self.registry.lock();
         registry.remove(path);
         let claim = claims.into_iter().find(|claim| registry.claims.insert(claim.record()));
         let partial = Arc::new(Partial {
@@ -213,19 +213,19 @@ impl Partials {
 
     /// The names of the files that are in use.
     pub fn names(&self) -> BTreeSet<Vec<u8>> {
-        locked(&self.registry).by_path.values().map(|partial| partial.name.clone()).collect()
+        self.registry.lock().by_path.values().map(|partial| partial.name.clone()).collect()
     }
 
     /// Runs a function unless a file is in use. No download takes the file over meanwhile.
     pub fn if_unused(&self, name: &[u8], run: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
-        let _unused = locked(&self.unused);
-        let is_used = locked(&self.registry).uses(name);
+        let _unused = self.unused.lock();
+        let is_used = self.registry.lock().uses(name);
         if is_used { Ok(()) } else { run() }
     }
 
     /// Lets a download without a file continue one that was given up with the same content, as after a rename.
     pub fn adopt(&self, dir: &Dir, partial: &Partial) -> io::Result<()> {
-        let registry = locked(&self.registry);
+        let registry = self.registry.lock();
         let same = registry.released.iter().filter(|(content, _)| *content == partial.content);
         let names = Vec::from_iter(same.map(|(_, name)| name.clone()));
         let ending = registry.ending.iter().filter(|earlier| earlier.content == partial.content);
@@ -252,12 +252,12 @@ impl Drop for Partial {
 
 impl Partial {
     fn is_changing(&self) -> bool {
-        self.changing.try_write().is_err()
+        self.changing.try_write().is_none()
     }
 
     /// Waits for the change that is under way.
     fn await_change(&self) {
-        drop(self.changing.write().unwrap_or_else(PoisonError::into_inner));
+        drop(self.changing.write());
     }
 
     /// Whether the content is shorter than a piece. A new file then gets its length from its only write.
@@ -266,7 +266,7 @@ impl Partial {
     }
 
     pub fn is_whole(&self) -> bool {
-        let pieces = locked(&self.pieces);
+        let pieces = self.pieces.lock();
         self.claim.is_some() || !pieces.list.is_empty() && pieces.missing.is_empty()
     }
 
@@ -278,7 +278,7 @@ impl Partial {
 
     /// Changes the file, unless another version may have taken it over.
     pub fn change<T>(&self, change: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
-        let _changing = self.changing.read().unwrap_or_else(PoisonError::into_inner);
+        let _changing = self.changing.read();
         if self.owns_file.load(Ordering::SeqCst) {
             change()
         } else {

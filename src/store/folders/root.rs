@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 use kith_folders::OWN_DIRECTORY;
 use kith_folders::index::is_within;
@@ -12,9 +12,10 @@ use kith_folders::status::{HoldReason, StopReason};
 use kith_os::access::Access;
 use kith_os::{CAPABILITIES, Dir, FileSystem, Meta, is_gone, unless_gone};
 use kith_pieces::names::real;
+use parking_lot::Mutex;
 
 use super::guard::{MARKER, identity};
-use super::site::{Site, locked};
+use super::site::Site;
 use crate::book_db::BOOK_FILE;
 use crate::identity::KEY_FILE;
 use crate::pieces::place::split;
@@ -158,7 +159,7 @@ impl<'a> Root<'a> {
         let (dir, conditions) = site.inspect()?;
         let describe = |dir: Dir| {
             let device = dir.meta()?.device;
-            let mut tested = locked(&site.abilities);
+            let mut tested = site.abilities.lock();
             let abilities = match tested.filter(|(known, _)| *known == device) {
                 Some((_, abilities)) => abilities,
                 None => tested.insert((device, Abilities::test(&dir, dir.file_system()?)?)).1,
@@ -224,7 +225,7 @@ impl<'a> Root<'a> {
 
     /// Makes the next calls open their directories again.
     pub fn forget_places(&self) {
-        locked(&self.trail).clear();
+        self.trail.lock().clear();
     }
 
     fn walk(
@@ -232,7 +233,7 @@ impl<'a> Root<'a> {
         path: &str,
         missing: &mut dyn FnMut(&Place, &str) -> io::Result<()>,
     ) -> io::Result<Arc<Place>> {
-        let mut trail = locked(&self.trail);
+        let mut trail = self.trail.lock();
         trail.retain(|place| is_within(path, &place.path));
         loop {
             let above = Arc::clone(trail.last().unwrap_or(&self.top));
@@ -255,7 +256,7 @@ impl<'a> Root<'a> {
 
     /// Fails if a path belongs to a file system that is missing.
     pub fn check_mounted(&self, path: &str) -> io::Result<()> {
-        let guard = locked(&self.site.guard);
+        let guard = self.site.guard.lock();
         if guard.saved.anchors.is_unmounted(path) {
             Err(barred("its file system is not mounted"))
         } else {
@@ -314,7 +315,7 @@ impl<'a> Root<'a> {
         if place.is_exact(name)? {
             return Ok(true);
         }
-        let mut listings = locked(&self.listings);
+        let mut listings = self.listings.lock();
         let names = listings.entry(place.path.clone()).or_default();
         if !names.contains(name) {
             *names = place.dir.list()?.into_iter().collect();
@@ -324,7 +325,7 @@ impl<'a> Root<'a> {
 
     /// Notes that a name was removed from a directory.
     pub fn unlist(&self, place: &Place, name: &[u8]) {
-        if let Some(names) = locked(&self.listings).get_mut(&place.path) {
+        if let Some(names) = self.listings.lock().get_mut(&place.path) {
             names.remove(name);
         }
     }

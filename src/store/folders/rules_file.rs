@@ -2,13 +2,11 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 
 use kith_folders::filter::{OWN_DIRECTORY, RULES_BYTES_MAX, RULES_FILE, Rules};
 use kith_os::{Dir, File, path_from, rename, unless_gone};
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
-
-use super::site::locked;
 
 const DRAFT: &[u8] = b"kithignore.new";
 /// Of two saves of the same text, the second must find the first.
@@ -52,7 +50,7 @@ impl RulesFile {
     /// Replaces it in one step, if it still has this [`RulesFile::state`].
     pub fn replace(&self, state: &str, text: &str) -> io::Result<()> {
         Rules::parse(text.as_bytes()).map_err(io::Error::other)?;
-        let _saving = locked(&SAVING);
+        let _saving = SAVING.lock();
         unless_gone(self.own.remove_file(DRAFT))?;
         let draft = self.own.create_file(DRAFT)?;
         draft.write_at(text.as_bytes(), 0)?;

@@ -11,7 +11,7 @@ use kith_folders::scan::ScanConditions;
 use super::FolderStore;
 use super::admin::{AddError, EXCLUDED_MAX, unusable};
 use super::browsing::open_root;
-use super::site::{Options, Site, locked};
+use super::site::{Options, Site};
 use super::walk::Walk;
 
 /// What the user makes of paths.
@@ -37,12 +37,12 @@ impl FolderStore {
         choice: Choice,
     ) -> Result<Selected, AddError> {
         let site = self.existing(id)?;
-        let selection = self.options(id).selection.without(&locked(&site.guard).saved.withheld);
+        let selection = self.options(id).selection.without(&site.guard.lock().saved.withheld);
         let refusals = site.refusals(paths, choice, &selection);
         let valid = paths.iter().zip(&refusals).filter(|(_, why)| why.is_none());
         let paths = BTreeSet::from_iter(valid.map(|(path, _)| path.to_string()));
         if paths.is_empty() {
-            return Ok((locked(&site.guard).conditions().clone(), refusals));
+            return Ok((site.guard.lock().conditions().clone(), refusals));
         }
         if choice == Choice::Include {
             // Undoing a free must not publish what the free has left private.
@@ -77,7 +77,7 @@ impl FolderStore {
 
     /// Whether the user has excluded a path. This does not block.
     pub fn excludes(&self, id: &FolderId, path: &str) -> bool {
-        self.site(id).is_some_and(|site| locked(&site.options).selection.excludes(path))
+        self.site(id).is_some_and(|site| site.options.lock().selection.excludes(path))
     }
 
     /// Gives renamed paths their rules.
@@ -107,7 +107,7 @@ impl FolderStore {
             if paths.len() > 1 {
                 return Err(AddError::ExcludedAmong(path.clone()));
             }
-            let mut has_files = is_covered(path, &locked(&site.guard).saved.withheld);
+            let mut has_files = is_covered(path, &site.guard.lock().saved.withheld);
             let walked = Walk::new(&root, usize::MAX).run(path, &mut |file, meta| {
                 has_files |= meta.mounted || !meta.is_dir() && !filter.is_litter(file);
                 Ok(())
@@ -146,7 +146,7 @@ impl Site {
         choice: Choice,
         selection: &Selection,
     ) -> Vec<Option<AddError>> {
-        let guard = locked(&self.guard);
+        let guard = self.guard.lock();
         let withheld = &guard.saved.withheld;
 
         let filter = &guard.conditions().filter;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 use kith_folders::event::RowUpdate;
 use kith_folders::filter::{Ignoring, Selection};
@@ -14,6 +14,7 @@ use kith_mesh::NodeId;
 use kith_os::watch::Watcher;
 use kith_os::{Activity, Dir, Faults, Op};
 use kith_pieces::names::{portable_path, real};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::applier::Unfinished;
@@ -127,11 +128,6 @@ pub(super) struct Site {
     age_at_start: (u64, u64),
 }
 
-/// Locks a mutex. No holder leaves its value half changed.
-pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Opens a directory below another. `make`: whether missing directories are created, and if so, whether they are private.
 pub(super) fn descend(mut dir: Dir, path: &str, make: Option<bool>) -> io::Result<Dir> {
     for name in path.split('/').filter(|name| !name.is_empty()).map(real) {
@@ -200,11 +196,11 @@ impl Site {
 
     /// Changes the options. Nothing changes unless they are saved.
     pub fn change_options(&self, change: impl FnOnce(&mut Options)) -> Result<(), DbError> {
-        let _saving = locked(&self.saving_options);
-        let mut options = locked(&self.options).clone();
+        let _saving = self.saving_options.lock();
+        let mut options = self.options.lock().clone();
         change(&mut options);
         self.tables().put_items(&self.id, &options.items())?;
-        *locked(&self.options) = options;
+        *self.options.lock() = options;
         Ok(())
     }
 
@@ -222,7 +218,7 @@ impl Site {
     pub fn resolve_root(&self) {
         let _call = self.activity.begin(Op::Stat);
         let real = resolved(&self.root);
-        *locked(&self.real_root) = real;
+        *self.real_root.lock() = real;
     }
 
     /// Opens the root, without checking that it is this folder.
@@ -233,8 +229,8 @@ impl Site {
     /// Spells the names of a typed path as the disk lists them, as far as the path exists. The index only knows that
     /// spelling, but the disk may accept another case or a short name.
     pub fn spell(&self, mut names: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
-        let is_exact = locked(&self.abilities).is_some_and(|(_, abilities)| abilities.case);
-        let is_excluded = |path: String| locked(&self.options).selection.excluded.contains(&path);
+        let is_exact = self.abilities.lock().is_some_and(|(_, abilities)| abilities.case);
+        let is_excluded = |path: String| self.options.lock().selection.excluded.contains(&path);
         if is_exact || portable_path(&names.join(&b'/')).is_ok_and(is_excluded) {
             return names;
         }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use kith_os::name;
+use parking_lot::{Mutex, MutexGuard};
 
 pub const SKIPPED_MAX: usize = 100;
 
@@ -22,7 +22,7 @@ pub(super) struct Skipped(Mutex<Table>);
 
 impl Skipped {
     fn table(&self) -> MutexGuard<'_, Table> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     pub fn add(&self, file: PathBuf, why: &impl ToString) {

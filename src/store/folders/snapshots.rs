@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use data_encoding::HEXLOWER;
@@ -15,12 +14,13 @@ use kith_folders::git::is_index;
 use kith_folders::index::FolderPath;
 use kith_os::{File, unless_gone};
 use kith_text::size;
+use parking_lot::Mutex;
 
 use super::consistent::Original;
 use super::created::create_whole;
 use super::hash;
 use super::partial::{Hash, partial_name};
-use super::site::{Site, locked};
+use super::site::Site;
 use super::sources;
 use super::stamp::{age, unsettled};
 use super::tables::Source;
@@ -69,7 +69,7 @@ fn name_of(hash: &Hash) -> Vec<u8> {
 impl Snapshots<'_> {
     /// Notes that a file needs snapshots, and that the next one waits for at least this long.
     pub fn rest(self, path: &FolderPath, rest: Duration) {
-        let mut busy = locked(&self.0.snapshots.busy);
+        let mut busy = self.0.snapshots.busy.lock();
         if busy.len() < BUSY_MAX || busy.contains_key(path) {
             let until = Instant::now() + rest;
             let new = Busy { until, retry_at: until, failures: 0 };
@@ -80,13 +80,13 @@ impl Snapshots<'_> {
 
     /// Whether attempts at a snapshot have failed too recently for another.
     pub fn is_failing(self, path: &str) -> bool {
-        let busy = locked(&self.0.snapshots.busy);
+        let busy = self.0.snapshots.busy.lock();
         busy.get(path).is_some_and(|busy| busy.failures > 0 && Instant::now() < busy.retry_at)
     }
 
     fn count_failure(self, path: &FolderPath, bytes: u64) {
         self.rest(path, RETRY_FIRST);
-        if let Some(busy) = locked(&self.0.snapshots.busy).get_mut(path) {
+        if let Some(busy) = self.0.snapshots.busy.lock().get_mut(path) {
             let longest = Duration::from_secs(bytes / FAILED_BYTES_A_SECOND);
             busy.retry_at = Instant::now() + backoff::after(RETRY_FIRST, busy.failures, longest);
             busy.failures = busy.failures.saturating_add(1);
@@ -95,16 +95,16 @@ impl Snapshots<'_> {
 
     /// Whether the next snapshot of a file has to wait; none if the file is not known to be busy.
     pub fn is_resting(self, path: &str) -> Option<bool> {
-        locked(&self.0.snapshots.busy).get(path).map(|busy| Instant::now() < busy.until)
+        self.0.snapshots.busy.lock().get(path).map(|busy| Instant::now() < busy.until)
     }
 
     /// A file is no longer busy.
     pub fn forget(self, path: &str) {
-        locked(&self.0.snapshots.busy).remove(path);
+        self.0.snapshots.busy.lock().remove(path);
     }
 
     pub fn has(self, content: Content) -> bool {
-        locked(&self.0.snapshots.stored).contains(&content.hash)
+        self.0.snapshots.stored.lock().contains(&content.hash)
     }
 
     /// Opens the snapshot with the content of a path for a member, if there is one.
@@ -158,7 +158,7 @@ impl Snapshots<'_> {
         let name = name_of(&content.hash);
         unless_gone(dir.remove_file(&name))?;
         dir.rename(&unfinished, &dir, &name)?;
-        locked(&self.0.snapshots.stored).insert(content.hash);
+        self.0.snapshots.stored.lock().insert(content.hash);
         self.forget(path);
         self.rest(path, REST_MIN);
         Ok(Some((content, list)))
@@ -168,7 +168,7 @@ impl Snapshots<'_> {
     pub fn find(self, content: Content) -> io::Result<Option<File>> {
         let dir = self.0.open_own(SNAPSHOTS, false);
         let file = unless_gone(dir.and_then(|dir| dir.open_file(&name_of(&content.hash))))?;
-        let mut stored = locked(&self.0.snapshots.stored);
+        let mut stored = self.0.snapshots.stored.lock();
         if file.is_some() {
             stored.insert(content.hash);
         } else {
@@ -186,7 +186,7 @@ impl Snapshots<'_> {
             // It counts as new again, until its row is saved.
             dir.set_modified(&name, file.meta()?.changed_ns())?;
         }
-        locked(&self.0.snapshots.stored).insert(content.hash);
+        self.0.snapshots.stored.lock().insert(content.hash);
         Ok(())
     }
 
@@ -203,7 +203,7 @@ impl Snapshots<'_> {
 
     /// Removes the snapshot with this content, if there is one.
     pub fn remove(self, content: Content) -> io::Result<()> {
-        if locked(&self.0.snapshots.stored).remove(&content.hash) {
+        if self.0.snapshots.stored.lock().remove(&content.hash) {
             let dir = self.0.open_own(SNAPSHOTS, false);
             unless_gone(dir.and_then(|dir| dir.remove_file(&name_of(&content.hash))))?;
         }
@@ -213,8 +213,7 @@ impl Snapshots<'_> {
     /// Finds the snapshots of an earlier run, and removes those that no file needs. Returns whether one can be removed soon.
     pub fn tidy(self) -> io::Result<bool> {
         let site = self.0;
-        locked(&site.snapshots.busy)
-            .retain(|_, busy| busy.until.max(busy.retry_at).elapsed() < KEPT);
+        site.snapshots.busy.lock().retain(|_, busy| busy.until.max(busy.retry_at).elapsed() < KEPT);
         let Some(dir) = unless_gone(site.open_own(SNAPSHOTS, false))? else { return Ok(false) };
         let mut has_spare = false;
         for name in dir.list()? {
@@ -228,9 +227,9 @@ impl Snapshots<'_> {
                 || !unsettled(&meta).is_zero()
             {
                 has_spare |= is_needed != Some(true);
-                locked(&site.snapshots.stored).extend(hash);
+                site.snapshots.stored.lock().extend(hash);
             } else {
-                locked(&site.snapshots.stored).retain(|stored| Some(*stored) != hash);
+                site.snapshots.stored.lock().retain(|stored| Some(*stored) != hash);
                 unless_gone(dir.remove_file(&name))?;
             }
         }

@@ -20,7 +20,7 @@ use self::sparse::Estimate;
 use super::delta::{Delta, Step};
 use super::history::History;
 use super::partial::{Hash, Partial, Pieces, name_of};
-use super::site::{Site, locked};
+use super::site::Site;
 use super::sources;
 use super::stamp::age;
 use super::tables::Source;
@@ -123,7 +123,7 @@ impl<'a> Staging<'a> {
         let site = self.site;
         let content = partial.content;
         let dir = self.dir()?;
-        let mut pieces = locked(&partial.pieces);
+        let mut pieces = partial.pieces.lock();
         site.partials.adopt(dir, partial)?;
         let (file, was_there) = partial.change(|| open_or_create(dir, path, partial))?;
         // What cannot be read here is fetched from other members.
@@ -200,7 +200,7 @@ impl<'a> Staging<'a> {
 
     fn may_be_sparse(&self, content: Content) -> bool {
         content.bytes >= sparse::FILE_BYTES_MIN
-            && !locked(&self.site.partials.underestimated).iter().any(|other| *other == content)
+            && !self.site.partials.underestimated.lock().iter().any(|other| *other == content)
     }
 
     /// How many more bytes must be free before these can be promised.
@@ -259,7 +259,7 @@ impl<'a> Staging<'a> {
         partial: &Partial,
         stored: Stored,
     ) -> io::Result<Stored> {
-        let pieces = locked(&partial.pieces);
+        let pieces = partial.pieces.lock();
         if !pieces.sampling || !matches!(stored, Stored::Good) {
             return Ok(stored);
         }
@@ -276,13 +276,15 @@ impl<'a> Staging<'a> {
         received: &UncheckedPart,
     ) -> io::Result<Stored> {
         let fallback = Stored::Needs(Part::Piece(piece));
-        let relative = locked(&partial.pieces).delta.as_ref().and_then(Delta::relative);
+        let relative = partial.pieces.lock().delta.as_ref().and_then(Delta::relative);
         let basis = match relative {
             Some(content) => relatives::open(self.site, content),
             None => sources::open_live(self.site, received.path).ok(),
         };
         let Some(basis) = basis else { return Ok(fallback) };
-        let step = locked(&partial.pieces)
+        let step = partial
+            .pieces
+            .lock()
             .delta
             .as_mut()
             .and_then(|delta| delta.advance(&basis, received.part, received.bytes));
@@ -305,14 +307,14 @@ impl<'a> Staging<'a> {
         hash: Hash,
         bytes: &[u8],
     ) -> io::Result<Stored> {
-        let mut pieces = locked(&partial.pieces);
+        let mut pieces = partial.pieces.lock();
         if pieces.list.get(piece as usize) != Some(&hash) {
             return Ok(Stored::Wrong);
         }
         let dir = self.dir()?;
         let file = dir.open_writable(&partial.name)?;
         let written = if pieces.estimated && dir.space()?.shortfall(File::sparse_bytes(bytes)) > 0 {
-            locked(&self.site.partials.underestimated).add(partial.content);
+            self.site.partials.underestimated.lock().add(partial.content);
             Err(io::Error::new(ErrorKind::StorageFull, "the disk is full"))
         } else {
             partial.write(&file, pieces.is_old, piece, bytes)

@@ -7,7 +7,6 @@
 use std::fs::{self, File};
 use std::io::ErrorKind::NotFound;
 use std::path::{Path, PathBuf};
-use std::sync::PoisonError;
 
 use kith_mail::LetterId;
 use kith_mesh::NodeId;
@@ -94,12 +93,12 @@ impl LetterStore {
         if !mark.exists() {
             return Ok(());
         }
-        let _one_at_a_time = self.0.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _one_at_a_time = self.0.writing.lock();
         check_room(path, fs::metadata(path).map_or(0, |about| about.len()))?;
         let copied = self.look(|read| Ok(LETTERS.copy(path, read)))?;
         let new = copied.map_err(|why| LETTERS.failed(path, why))?;
         // Waits until nobody reads the old file. The next use opens the new one.
-        let mut current = self.0.database.write().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.0.database.write();
         current.database = None;
         let replaced = kith_os::rename::replace(&new, path).and_then(|()| sync_dir_of(path));
         replaced.map_err(|error| StateError::at(path, error))?;

@@ -17,12 +17,13 @@ mod totals;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 
 use kith_mail::LetterId;
 use kith_mail::rows::{ChangeOutcome, MailChange, MailLimits};
 use kith_mesh::NodeId;
+use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard};
 use redb::{Database, ReadTransaction, ReadableDatabase};
 
 use self::batch::Batch;
@@ -134,7 +135,7 @@ impl LetterStore {
     /// Changes the limits. Finished letters beyond the new limit are deleted with the next commits; all other letters
     /// stay.
     pub fn set_limits(&self, limits: MailLimits) {
-        *self.0.limits.lock().unwrap_or_else(PoisonError::into_inner) = limits;
+        *self.0.limits.lock() = limits;
     }
 
     /// Makes these changes in one transaction, which is synced when this function returns. The outcomes are in the
@@ -174,7 +175,7 @@ impl LetterStore {
         if !large || !self.0.unsettled.swap(false, Ordering::Relaxed) {
             return Ok(());
         }
-        let _one_at_a_time = self.0.writing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _one_at_a_time = self.0.writing.lock();
         self.guarded(true, |database| {
             let mut write = database.begin_write()?;
             write.set_quick_repair(true);
@@ -185,7 +186,7 @@ impl LetterStore {
     /// Closes the file, so that it opens at once the next time. Waits until nobody uses the file.
     pub fn close(&self) {
         if self.0.path.is_some() {
-            let mut current = self.0.database.write().unwrap_or_else(PoisonError::into_inner);
+            let mut current = self.0.database.write();
             current.database = None;
         }
     }
@@ -200,8 +201,8 @@ impl LetterStore {
     }
 
     fn change<T>(&self, make: impl FnOnce(&mut Batch<'_>) -> RedbResult<T>) -> Result<T, DbError> {
-        let _one_at_a_time = self.0.writing.lock().unwrap_or_else(PoisonError::into_inner);
-        let limits = *self.0.limits.lock().unwrap_or_else(PoisonError::into_inner);
+        let _one_at_a_time = self.0.writing.lock();
+        let limits = *self.0.limits.lock();
         self.guarded(true, |database| {
             let write = database.begin_write()?;
             let totals = self.totals();
@@ -218,7 +219,7 @@ impl LetterStore {
                 if let Some(loans) = &mut loans {
                     loans.end(&delta.read);
                 }
-                self.0.totals.write().unwrap_or_else(PoisonError::into_inner).take(delta);
+                self.0.totals.write().take(delta);
             }
             Ok(made)
         })
@@ -230,11 +231,11 @@ impl LetterStore {
     }
 
     fn totals(&self) -> RwLockReadGuard<'_, MailTotals> {
-        self.0.totals.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.totals.read()
     }
 
     fn loans(&self) -> MutexGuard<'_, Loans> {
-        self.0.loans.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.loans.lock()
     }
 
     /// Calls `run` with the database. After an error, redb requires that the file is opened again, which the next call
@@ -257,7 +258,7 @@ impl LetterStore {
         };
         drop(current);
         if let (Err(error), true) = (&done, self.0.path.is_some()) {
-            let mut current = self.0.database.write().unwrap_or_else(PoisonError::into_inner);
+            let mut current = self.0.database.write();
             // Another thread may have opened the file again meanwhile.
             if current.times == times {
                 current.database = None;
@@ -272,12 +273,12 @@ impl LetterStore {
     fn opened(&self, write: bool) -> Result<RwLockReadGuard<'_, Opened>, DbError> {
         let fit = |current: &Opened| current.database.is_some() && !(write && current.unwritable);
         loop {
-            let current = self.0.database.read().unwrap_or_else(PoisonError::into_inner);
+            let current = self.0.database.read();
             let Some(path) = self.0.path.as_ref().filter(|_| !fit(&current)) else {
                 return Ok(current);
             };
             drop(current);
-            let mut current = self.0.database.write().unwrap_or_else(PoisonError::into_inner);
+            let mut current = self.0.database.write();
             if !fit(&current) {
                 let check = if current.suspect { CheckLevel::Whole } else { CheckLevel::Quick };
                 let (found, unwritable) = match write {
@@ -297,7 +298,7 @@ impl LetterStore {
         if let Some(message) = aside {
             log::warn!("{message}");
         }
-        let mut totals = self.0.totals.write().unwrap_or_else(PoisonError::into_inner);
+        let mut totals = self.0.totals.write();
         // No number is assigned twice, even if the file with the old numbers was set aside.
         let (before, now) = (totals.sums.numbers, found.sums.numbers);
         found.sums.numbers = Numbers {

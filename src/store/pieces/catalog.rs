@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use kith_os::{path_bytes, path_from};
 use kith_pieces::attributes::{Attributes, AttributesId};
 use kith_pieces::deliveries::{DeliveryKey, DeliveryRecord};
 use kith_pieces::names::{NAME_BYTES_MAX, UNFINISHED};
 use kith_pieces::{Audience, Bitmap, FileId};
+use parking_lot::Mutex;
 use redb::{
     Database, ReadTransaction, ReadableDatabase, ReadableTable, TableDefinition, TableError,
 };
@@ -215,7 +216,7 @@ impl Catalog {
     /// Closes the file properly, so that it opens fast the next time.
     pub fn close(&self) {
         if self.path.is_some() {
-            self.held.lock().unwrap_or_else(PoisonError::into_inner).database = None;
+            self.held.lock().database = None;
         }
     }
 
@@ -412,7 +413,7 @@ impl Catalog {
             return done.map_err(|e| DbError::at(CATALOG.name, &nowhere, e));
         };
         if !matches!(done, Ok(Ok(_))) {
-            let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut held = self.held.lock();
             held.database.take_if(|current| Arc::ptr_eq(current, &database));
         }
         let done = done.map_err(|_| DbError::Broken(path.clone()))?;
@@ -420,7 +421,7 @@ impl Catalog {
     }
 
     fn database(&self, write: bool) -> Result<Arc<Database>, DbError> {
-        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = self.held.lock();
         if let Some(database) = &held.database
             && !(write && held.unwritable)
         {

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use kith_pieces::deliveries::{DeliveryKey, DeliveryRecord};
 
-use super::{PieceStore, locked};
+use super::PieceStore;
 use crate::database::DbError;
 
 impl PieceStore {
     /// All saved records. This does not read the disk.
     pub fn deliveries(&self) -> BTreeMap<DeliveryKey, DeliveryRecord> {
-        locked(&self.0.deliveries).clone()
+        self.0.deliveries.lock().clone()
     }
 
     /// Saves and syncs records, and removes those that are None.
@@ -19,7 +19,7 @@ impl PieceStore {
         changes: &[(DeliveryKey, Option<DeliveryRecord>)],
     ) -> Result<(), DbError> {
         self.0.catalog.put_deliveries(changes)?;
-        let mut saved = locked(&self.0.deliveries);
+        let mut saved = self.0.deliveries.lock();
         for (key, record) in changes {
             match record {
                 Some(record) => saved.insert(*key, record.clone()),

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
+use std::sync::{Arc, Weak};
 
 use kith_os::sync::Disk;
 use kith_os::{File, Open};
@@ -18,6 +18,7 @@ use kith_pieces::manifest::Extent;
 use kith_pieces::sha256::{self, Method};
 use kith_pieces::{Bitmap, FileId};
 use kith_text::size;
+use parking_lot::{Mutex, RwLock};
 use sha2::{Digest, Sha256};
 
 use super::catalog::Loaded;
@@ -26,7 +27,7 @@ use super::place::{Place, parent};
 use super::prepare::is_full;
 use super::read::{ReadError, each_part, extents, manifest_bytes};
 use super::zeros::hold_holes;
-use super::{Item, PieceStore, known, locked};
+use super::{Item, PieceStore, known};
 use crate::database::DbError;
 
 /// Maximum number of files of a download open at once.
@@ -179,13 +180,13 @@ impl Download {
             layout: Mutex::new(layout),
             missing_links: Mutex::default(),
         });
-        *locked(&download.item.running) = Weak::clone(&download.me);
+        *download.item.running.lock() = Weak::clone(&download.me);
         download
     }
 
     /// The file, and the pieces that are verified and synced.
     pub fn known(&self) -> KnownFile {
-        KnownFile { held: locked(&self.state).held.clone(), ..known(self.file, &self.item.row) }
+        KnownFile { held: self.state.lock().held.clone(), ..known(self.file, &self.item.row) }
     }
 
     /// What was left out of the shared directory, and why. Hostile text until it is escaped.
@@ -198,7 +199,7 @@ impl Download {
 
     /// The symbolic links that could not be created, each with the reason. Known when the download is finished.
     pub fn missing_links(&self) -> Vec<String> {
-        locked(&self.missing_links).iter().take(LEFT_OUT_MAX).cloned().collect()
+        self.missing_links.lock().iter().take(LEFT_OUT_MAX).cloned().collect()
     }
 
     /// Whether the dates, permissions and links came with this download.
@@ -233,7 +234,7 @@ impl Download {
             return StoreOutcome::Mismatch;
         }
         let failures = {
-            let state = locked(&self.state);
+            let state = self.state.lock();
             if state.held.contains(piece) || state.fresh.contains(&piece) {
                 return StoreOutcome::Good;
             }
@@ -255,7 +256,7 @@ impl Download {
             }
             rest = after;
         }
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         if state.failures != failures {
             let why =
                 "a sync failed while it was being written; it will be downloaded again".into();
@@ -267,7 +268,7 @@ impl Download {
 
     /// The place of a file that is not in the `.part`.
     pub(super) fn outside_part(&self, entry: usize) -> Option<OutsidePart> {
-        locked(&self.layout).outside_part.get(&entry).copied()
+        self.layout.lock().outside_part.get(&entry).copied()
     }
 
     /// Opens a file that the target had already.
@@ -288,18 +289,18 @@ impl Download {
 
     /// Leaves a file out of the download, because the target has another file with this name.
     pub(super) fn keep_existing(&self, entry: usize) {
-        locked(&self.layout).outside_part.insert(entry, OutsidePart::NoPlace(DIFFERS));
+        self.layout.lock().outside_part.insert(entry, OutsidePart::NoPlace(DIFFERS));
     }
 
     /// If existing files may be overwritten, copies those with wrong pieces from the target into the `.part`. Then only
     /// the wrong pieces are downloaded. An error names the file that failed.
     pub(super) fn copy_into_part(&self, part: &Place) -> Result<(), (PathBuf, io::Error)> {
-        if !self.item.row.force || locked(&self.layout).outside_part.is_empty() {
+        if !self.item.row.force || self.layout.lock().outside_part.is_empty() {
             return Ok(());
         }
         let manifest = &self.loaded.manifest;
         let unsure: BTreeSet<usize> = {
-            let state = locked(&self.state);
+            let state = self.state.lock();
             let missing = state.held.missing().filter(|piece| !state.fresh.contains(piece));
             let extents = missing.flat_map(|piece| manifest.extents(piece, 0, u32::MAX));
             extents.map(|extent| extent.entry).collect()
@@ -314,15 +315,15 @@ impl Download {
                 to.set_len(entry.bytes)
             };
             copy().map_err(|e| (part.path(&entry.path), e))?;
-            locked(&self.layout).outside_part.remove(&at);
+            self.layout.lock().outside_part.remove(&at);
         }
         Ok(())
     }
 
     /// Marks a piece as held if it has only parts of files that are left out. Such a piece is then not requested.
     pub(super) fn skip_without_place(&self) {
-        let layout = locked(&self.layout).clone();
-        skip_without_place(&self.loaded, &layout, &mut locked(&self.state).held);
+        let layout = self.layout.lock().clone();
+        skip_without_place(&self.loaded, &layout, &mut self.state.lock().held);
     }
 
     /// Syncs the stored pieces and adds them to the list of files. Also fails if there is no room for more pieces.
@@ -340,33 +341,33 @@ impl Download {
     /// Bytes that must still be written.
     pub(super) fn missing_bytes(&self) -> u64 {
         let held = {
-            let state = locked(&self.state);
+            let state = self.state.lock();
             let mut held = state.held.clone();
             state.fresh.iter().for_each(|piece| _ = held.insert(*piece));
             held
         };
-        locked(&self.layout).missing_bytes(&self.loaded.manifest, &held)
+        self.layout.lock().missing_bytes(&self.loaded.manifest, &held)
     }
 
     /// The error of a sync that failed while a piece was stored. Each error is returned only once. [`Download::known`]
     /// tells which pieces are still safe.
     pub fn take_trouble(&self) -> Option<DownloadError> {
-        locked(&self.state).trouble.take()
+        self.state.lock().trouble.take()
     }
 
     /// Syncs the stored pieces and adds them to the list of files. Does not check whether there is room for more
     /// pieces.
     pub(super) fn make_safe(&self) -> Result<(), CommitError> {
-        let _one_at_a_time = locked(&self.syncing);
-        if self.gate.read().unwrap_or_else(PoisonError::into_inner).ended {
+        let _one_at_a_time = self.syncing.lock();
+        if self.gate.read().ended {
             return Err(CommitError::Ended);
         }
         let (fresh, mut held) = {
-            let state = locked(&self.state);
+            let state = self.state.lock();
             (state.fresh.clone(), state.held.clone())
         };
         let handles: Vec<_> =
-            locked(&self.handles).iter().map(|(at, handle)| (*at, Arc::clone(handle))).collect();
+            self.handles.lock().iter().map(|(at, handle)| (*at, Arc::clone(handle))).collect();
         self.sync(&handles)?;
         if fresh.is_empty() {
             return Ok(());
@@ -377,7 +378,7 @@ impl Download {
         if !self.item.copy {
             self.store.0.catalog.put_held(&self.file, &held)?;
         }
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         state.held = held;
         state.fresh.retain(|piece| !fresh.contains(piece));
         Ok(())
@@ -397,7 +398,7 @@ impl Download {
                 |(_, handle): &&(usize, Arc<Handle>)| handle.dirty.swap(false, Ordering::AcqRel);
             let open: Vec<_> = handles.iter().filter(dirty).collect();
             if let Err(source) = disk.sync() {
-                let _nobody_writes = self.gate.write().unwrap_or_else(PoisonError::into_inner);
+                let _nobody_writes = self.gate.write();
                 self.one_by_one.store(true, Ordering::Relaxed);
                 open.iter().for_each(|(_, handle)| handle.file.drop_cached());
                 return Err(self.lose_fresh(self.item.row.part(&self.file).root, source));
@@ -410,7 +411,7 @@ impl Download {
             if let Err(source) = handle.file.sync_concurrently() {
                 // No thread may write until the cached pages are dropped. Otherwise newly written bytes could be lost
                 // as well.
-                let _nobody_writes = self.gate.write().unwrap_or_else(PoisonError::into_inner);
+                let _nobody_writes = self.gate.write();
                 handle.file.drop_cached();
                 return Err(self.lose_fresh(self.path_of(*entry), source));
             }
@@ -420,7 +421,7 @@ impl Download {
 
     /// Forgets the pieces written since the last good sync, because they may never reach the disk.
     fn lose_fresh(&self, path: PathBuf, source: io::Error) -> CommitError {
-        let mut state = locked(&self.state);
+        let mut state = self.state.lock();
         state.failures += 1;
         let lost = std::mem::take(&mut state.fresh).len();
         CommitError::Sync { path, source, lost }
@@ -439,14 +440,14 @@ impl Download {
         mut run: impl FnMut(&File) -> io::Result<T>,
     ) -> Result<T, Failed> {
         loop {
-            let gate = self.gate.read().unwrap_or_else(PoisonError::into_inner);
+            let gate = self.gate.read();
             if gate.ended {
                 return Err(Failed::Ended);
             }
             let path = &self.loaded.manifest.entries[entry].path;
             let failed = |e| Failed::Disk(gate.place.path(path), e);
             let handle = {
-                let mut handles = locked(&self.handles);
+                let mut handles = self.handles.lock();
                 match handles.get(&entry) {
                     Some(handle) => Some(Arc::clone(handle)),
                     None if handles.len() >= HANDLES_MAX => None,
@@ -482,9 +483,9 @@ impl Download {
     /// is synced later.
     fn make_room(&self) -> Result<(), CommitError> {
         let later = self.whole_disk().is_some();
-        let _one_at_a_time = (!later).then(|| locked(&self.syncing));
+        let _one_at_a_time = (!later).then(|| self.syncing.lock());
         let mut oldest: Vec<_> =
-            locked(&self.handles).iter().map(|(at, handle)| (*at, Arc::clone(handle))).collect();
+            self.handles.lock().iter().map(|(at, handle)| (*at, Arc::clone(handle))).collect();
         if oldest.len() < HANDLES_MAX {
             return Ok(());
         }
@@ -493,18 +494,18 @@ impl Download {
         oldest.truncate(HANDLES_MAX / 2);
         if later {
             self.closed_early.store(true, Ordering::Release);
-            let _nobody_writes = self.gate.write().unwrap_or_else(PoisonError::into_inner);
-            let mut handles = locked(&self.handles);
+            let _nobody_writes = self.gate.write();
+            let mut handles = self.handles.lock();
             oldest.iter().for_each(|(at, _)| _ = handles.remove(at));
             return Ok(());
         }
         // Other threads read and write during this sync.
         let synced = self.sync(&oldest);
         if let Err(error) = &synced {
-            locked(&self.state).trouble = Some(error.trouble());
+            self.state.lock().trouble = Some(error.trouble());
         }
-        let _nobody_writes = self.gate.write().unwrap_or_else(PoisonError::into_inner);
-        let mut handles = locked(&self.handles);
+        let _nobody_writes = self.gate.write();
+        let mut handles = self.handles.lock();
         let clean = oldest.iter().filter(|(_, handle)| !handle.dirty.load(Ordering::Acquire));
         clean.for_each(|(at, _)| _ = handles.remove(at));
         synced
@@ -522,7 +523,7 @@ impl Download {
         };
         let extents = extents(&self.loaded, piece, offset, out.len())?;
         {
-            let state = locked(&self.state);
+            let state = self.state.lock();
             if !state.held.contains(piece) && !state.fresh.contains(&piece) {
                 return Err(ReadError::Absent);
             }
@@ -543,10 +544,10 @@ impl Download {
 
     /// Ends the download. Waits for pieces that are being written; none is written afterwards.
     pub(super) fn end(&self) {
-        self.gate.write().unwrap_or_else(PoisonError::into_inner).ended = true;
+        self.gate.write().ended = true;
         self.close_files();
         // A new download of the file may begin.
-        let mut running = locked(&self.item.running);
+        let mut running = self.item.running.lock();
         if running.ptr_eq(&self.me) {
             *running = Weak::new();
             self.item.busy.store(false, Ordering::Release);
@@ -555,12 +556,12 @@ impl Download {
 
     /// Closes the files, which must be synced. Windows cannot rename a directory while a file in it is open.
     pub(super) fn close_files(&self) {
-        locked(&self.handles).clear();
+        self.handles.lock().clear();
     }
 
     /// Whether the download is at its final path, even if the list of files does not say so yet.
     pub(super) fn is_placed(&self) -> bool {
-        self.gate.read().unwrap_or_else(PoisonError::into_inner).place == self.item.row.place()
+        self.gate.read().place == self.item.row.place()
     }
 
     /// Commits the stored pieces and ends the download. [`PieceStore::resume`] can continue it. The download ends even

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
-use std::sync::PoisonError;
 
 use kith_os::access::copy_readers;
 use kith_os::{File, Meta, Open, rename};
 use kith_pieces::event::DownloadError;
 
+use super::Item;
 use super::catalog::FileOrigin;
 use super::download::{CommitError, Download};
 use super::holding_area::{is_in_holding_area, sync_above};
@@ -17,7 +17,6 @@ use super::layout::{Layout, OutsidePart};
 use super::place::{FileIdentity, Place, drop_first_name, split};
 use super::prepare::{PrepareError, check_free, is_full};
 use super::share::after_a_tick;
-use super::{Item, locked};
 use crate::database::DbError;
 
 /// Why a download is not finished. Its pieces stay on disk, so finishing can be tried again.
@@ -93,7 +92,7 @@ impl Download {
     pub fn finish(&self) -> Result<PathBuf, FinishError> {
         self.make_safe()?;
         let missing = {
-            let state = locked(&self.state);
+            let state = self.state.lock();
             state.held.len() - state.held.count()
         };
         if missing > 0 {
@@ -103,7 +102,7 @@ impl Download {
         let target = row.place();
         {
             // While files are moved, no thread may open them by their old names.
-            let mut gate = self.gate.write().unwrap_or_else(PoisonError::into_inner);
+            let mut gate = self.gate.write();
             if gate.ended {
                 return Err(CommitError::Ended.into());
             }
@@ -118,7 +117,7 @@ impl Download {
                     if made.is_some_and(|made| made.differs_from(&FileIdentity::of(&there))) {
                         return Err(FinishError::Tampered(gate.place.root.clone()));
                     }
-                    let layout = locked(&self.layout).clone();
+                    let layout = self.layout.lock().clone();
                     self.close_files();
                     self.complete_files(&gate.place, &layout)?;
                     if layout.into {
@@ -135,16 +134,16 @@ impl Download {
         if self.is_held() {
             sync_above(&target.root).map_err(disk)?;
         } else if let Some(attributes) = self.loaded.attributes() {
-            let layout = locked(&self.layout).clone();
+            let layout = self.layout.lock().clone();
             let here = |at| !layout.outside_part.contains_key(&at);
             target.protect(manifest, &attributes, here).map_err(disk)?;
         }
         target.sync_parent().map_err(disk)?;
-        let (files, named) = locked(&self.layout).without_place(manifest);
+        let (files, named) = self.layout.lock().without_place(manifest);
         if files > 0 {
             // The file is incomplete, so it is not served. Another `get` can complete it.
             if !self.item().copy {
-                let _adding = locked(&self.store.0.adding);
+                let _adding = self.store.0.adding.lock();
                 self.store.drop_row(&self.file)?;
             }
             self.end();
@@ -159,7 +158,7 @@ impl Download {
         let mut row = row.clone();
         row.kind = FileOrigin::Downloaded;
         let loaded = self.loaded.with_stamps(stamps);
-        let _adding = locked(&self.store.0.adding);
+        let _adding = self.store.0.adding.lock();
         if self.store.item(&self.file).is_none() {
             // The download was forgotten while this function ran. The complete file stays.
             return Err(CommitError::Ended.into());
@@ -208,7 +207,7 @@ impl Download {
         let disk = |source| FinishError::Disk { path: part.root.clone(), source };
         if let Some(attributes) = &attributes {
             if !layout.into {
-                *locked(&self.missing_links) = part.make_links(&attributes.links).map_err(disk)?;
+                *self.missing_links.lock() = part.make_links(&attributes.links).map_err(disk)?;
             }
             let here = |at| !layout.outside_part.contains_key(&at);
             part.give_attributes(manifest, attributes, here, !layout.into).map_err(disk)?;
@@ -271,7 +270,7 @@ impl Download {
         if let Some(attributes) = &attributes {
             let disk = |source| FinishError::Disk { path: target.root.clone(), source };
             dirs.extend(attributes.links.iter().map(|link| split(&link.path).0));
-            *locked(&self.missing_links) = target.make_links(&attributes.links).map_err(disk)?;
+            *self.missing_links.lock() = target.make_links(&attributes.links).map_err(disk)?;
         }
         self.sync_directories(target, &dirs)?;
         if let Err(error) = remove_empty(&part.root) {

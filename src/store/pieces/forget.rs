@@ -10,7 +10,7 @@ use kith_os::Meta;
 use kith_pieces::FileId;
 
 use super::place::Place;
-use super::{Item, PieceStore, locked};
+use super::{Item, PieceStore};
 use crate::database::DbError;
 
 #[derive(Debug, thiserror::Error)]
@@ -34,7 +34,7 @@ impl PieceStore {
     /// Removes a file from the list. Shared files and finished downloads stay on disk, and the `.part` of an unfinished
     /// download is removed. Reads that have begun may still succeed.
     pub fn forget(&self, file: &FileId) -> Result<(), ForgetError> {
-        let _adding = locked(&self.0.adding);
+        let _adding = self.0.adding.lock();
         let item = self.take_item(file).ok_or(ForgetError::Unknown)?;
         if !item.whole() {
             if let Some(download) = item.running() {
@@ -87,7 +87,7 @@ impl PieceStore {
         });
         // The disks are asked first, because one that hangs must not hold the lock.
         let mut spent = Vec::from_iter(spent);
-        let _adding = locked(&self.0.adding);
+        let _adding = self.0.adding.lock();
         spent.retain(|(file, item)| self.item(file).is_some_and(|now| Arc::ptr_eq(&now, item)));
         let files = Vec::from_iter(spent.into_iter().map(|(file, _)| file));
         if !files.is_empty() {

@@ -18,7 +18,7 @@ use kith_pieces::names::UNFINISHED;
 use super::catalog::Loaded;
 use super::finish::FinishError;
 use super::share::after_a_tick;
-use super::{DownloadTarget, FileOrigin, Item, PieceStore, locked};
+use super::{DownloadTarget, FileOrigin, Item, PieceStore};
 use crate::unix_ms;
 
 const HOLDING_DIR: &str = "holding";
@@ -91,7 +91,7 @@ impl PieceStore {
         }
         if !is_theirs && !row.audience.is_public() {
             LocalCopy::Unrelated
-        } else if item.whole() && locked(&item.problem).is_empty() {
+        } else if item.whole() && item.problem.lock().is_empty() {
             LocalCopy::Complete(row.bytes)
         } else {
             LocalCopy::Partial(row.bytes)
@@ -105,7 +105,7 @@ impl PieceStore {
         root: &Path,
         loaded: &Loaded,
     ) -> Result<(), FinishError> {
-        let _adding = locked(&self.0.adding);
+        let _adding = self.0.adding.lock();
         let Some(item) = self.item(file).filter(|item| item.row.kind == FileOrigin::Downloaded)
         else {
             return Ok(());
@@ -126,7 +126,7 @@ impl PieceStore {
         unwanted: &BTreeSet<FileId>,
     ) -> io::Result<Vec<FileId>> {
         let Some(area) = self.dir().map(|dir| dir.join(HOLDING_DIR)) else { return Ok(Vec::new()) };
-        let _adding = locked(&self.0.adding);
+        let _adding = self.0.adding.lock();
         if !keep.is_empty() {
             private::create_dir_all(&area)?;
         }

@@ -36,7 +36,7 @@ mod zeros;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 pub(super) use catalog::loss;
@@ -50,6 +50,7 @@ use kith_pieces::attributes::AttributesId;
 use kith_pieces::deliveries::{DeliveryKey, DeliveryRecord};
 use kith_pieces::event::KnownFile;
 use kith_pieces::{Audience, Bitmap, FileId};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 pub use prepare::{DownloadTarget, PrepareError, ReceivedManifest};
 pub use read::ReadError;
 pub use resume::Resumed;
@@ -188,7 +189,7 @@ impl Item {
     }
 
     fn running(&self) -> Option<Arc<Download>> {
-        locked(&self.running).upgrade()
+        self.running.lock().upgrade()
     }
 
     fn info(&self, file: FileId) -> FileInfo {
@@ -203,19 +204,13 @@ impl Item {
             added_ms: self.row.added_ms,
             attributes: self.row.attributes,
             audience: self.row.audience.clone(),
-            problem: locked(&self.problem).clone(),
+            problem: self.problem.lock().clone(),
         }
     }
 
     fn whole(&self) -> bool {
         self.row.kind != FileOrigin::Unfinished
     }
-}
-
-/// Locks a mutex, even if a thread has panicked while it held the lock. Every change under these locks is a single
-/// step, so the data is valid.
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl PieceStore {
@@ -231,7 +226,7 @@ impl PieceStore {
         let item = |(file, row): (FileId, Row)| {
             let item = Item::new(row);
             if item.whole() {
-                *locked(&item.problem) = first_look(&item.row);
+                *item.problem.lock() = first_look(&item.row);
             }
             (file, item)
         };
@@ -302,10 +297,8 @@ impl PieceStore {
                     pieces_held: self.0.catalog.held(file, row.pieces)?.count(),
                 });
             } else {
-                whole.push(Known {
-                    known: known(*file, row),
-                    problem: locked(&item.problem).clone(),
-                });
+                whole
+                    .push(Known { known: known(*file, row), problem: item.problem.lock().clone() });
             }
         }
         Ok((whole, unfinished))
@@ -313,7 +306,7 @@ impl PieceStore {
 
     /// Sets new limits. Files that exceed them stay.
     pub fn set_limits(&self, limits: StoreLimits) {
-        *locked(&self.0.limits) = limits;
+        *self.0.limits.lock() = limits;
     }
 
     /// All files in the list, by id.
@@ -342,12 +335,12 @@ impl PieceStore {
 
     /// What is wrong with a file; empty if nothing is.
     pub fn problem_of(&self, file: &FileId) -> String {
-        self.item(file).map(|item| locked(&item.problem).clone()).unwrap_or_default()
+        self.item(file).map(|item| item.problem.lock().clone()).unwrap_or_default()
     }
 
     fn set_problem(&self, file: &FileId, problem: String) {
         if let Some(item) = self.item(file) {
-            *locked(&item.problem) = problem;
+            *item.problem.lock() = problem;
         }
     }
 
@@ -355,7 +348,7 @@ impl PieceStore {
     /// chunks fail for the same reason.
     pub fn is_news(&self, file: &FileId, text: &str) -> bool {
         self.item(file).is_none_or(|item| {
-            let mut last = locked(&item.last_logged);
+            let mut last = item.last_logged.lock();
             let news = *last != text;
             text.clone_into(&mut last);
             news
@@ -363,7 +356,7 @@ impl PieceStore {
     }
 
     fn items(&self) -> RwLockReadGuard<'_, Items> {
-        self.0.items.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.items.read()
     }
 
     fn item(&self, file: &FileId) -> Option<Arc<Item>> {
@@ -373,30 +366,30 @@ impl PieceStore {
 
     fn put_item(&self, file: FileId, item: Arc<Item>) {
         self.forget_cached(&file);
-        self.0.items.write().unwrap_or_else(PoisonError::into_inner).insert(file, item);
+        self.0.items.write().insert(file, item);
     }
 
     fn take_item(&self, file: &FileId) -> Option<Arc<Item>> {
-        let item = self.0.items.write().unwrap_or_else(PoisonError::into_inner).remove(file);
+        let item = self.0.items.write().remove(file);
         self.forget_cached(file);
         item
     }
 
     fn forget_cached(&self, file: &FileId) {
-        locked(&self.0.manifests).remove(file);
+        self.0.manifests.lock().remove(file);
         self.close_files(file);
     }
 
     /// Closes the files on disk that are open for reads of a shared file. An open file takes room on the disk even
     /// after it was deleted, and keeps the disk from being unmounted.
     fn close_files(&self, file: &FileId) {
-        let closed = locked(&self.0.files).remove(file);
+        let closed = self.0.files.lock().remove(file);
         drop(closed);
     }
 
     /// Closes files that were not read for a while. Returns whether some files are still open.
     pub fn close_idle(&self) -> bool {
-        let mut files = locked(&self.0.files);
+        let mut files = self.0.files.lock();
         let closed = files.take_idle(Instant::now());
         let some_left = !files.is_empty();
         drop(files);
@@ -427,11 +420,11 @@ impl PieceStore {
 
     /// The manifest and stamps of a file.
     fn loaded(&self, file: &FileId) -> Result<Option<Arc<Loaded>>, DbError> {
-        if let Some(loaded) = locked(&self.0.manifests).get(file) {
+        if let Some(loaded) = self.0.manifests.lock().get(file) {
             return Ok(Some(loaded));
         }
         let Some(loaded) = self.0.catalog.loaded(file)?.map(Arc::new) else { return Ok(None) };
-        locked(&self.0.manifests).insert(*file, Arc::clone(&loaded));
+        self.0.manifests.lock().insert(*file, Arc::clone(&loaded));
         Ok(Some(loaded))
     }
 }

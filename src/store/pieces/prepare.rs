@@ -22,7 +22,7 @@ use super::free_name::identical;
 use super::layout::{Existing, Layout};
 use super::place::{FileIdentity, Place, parent};
 use super::zeros::bytes_without_zeros;
-use super::{Item, PieceStore, locked};
+use super::{Item, PieceStore};
 use crate::database::DbError;
 use crate::unix_ms;
 
@@ -300,7 +300,7 @@ impl PieceStore {
             true => identical(&root, &loaded, &self.until_halted(&|_, _| true))?,
             false => None,
         };
-        let _adding = locked(&self.0.adding);
+        let _adding = self.0.adding.lock();
         let root = match present {
             None if target.rename => self.free_name(file, &root, &loaded)?,
             present => present.unwrap_or(root),
@@ -398,7 +398,7 @@ impl PieceStore {
     }
 
     fn check_quota(&self, file: &FileId, bytes: u64) -> Result<(), PrepareError> {
-        let quota = locked(&self.0.limits).quota_bytes;
+        let quota = self.0.limits.lock().quota_bytes;
         let counts = |(other, item): &(&FileId, &Arc<Item>)| {
             item.row.kind != FileOrigin::Shared && *other != file
         };
@@ -438,7 +438,7 @@ impl PieceStore {
     }
 
     pub(super) fn space(&self, dir: &Path) -> io::Result<Space> {
-        let limit = locked(&self.0.limits).reserve_bytes;
+        let limit = self.0.limits.lock().reserve_bytes;
         Ok(Space::at(dir)?.reserving_at_most(limit))
     }
 

@@ -13,7 +13,7 @@ use kith_pieces::manifest::Extent;
 use super::catalog::Loaded;
 use super::place::{Place, Stamp};
 use super::walk::vanished;
-use super::{Item, PieceStore, locked};
+use super::{Item, PieceStore};
 use crate::database::DbError;
 
 /// Why a part was not read. The content of the buffer is undefined.
@@ -119,12 +119,12 @@ impl PieceStore {
         if place.stamp(entry).map_err(disk)? != *stamp {
             return Err(changed());
         }
-        let known = locked(&self.0.files).get(file, extent.entry);
+        let known = self.0.files.lock().get(file, extent.entry);
         let open = match known {
             Some(open) => open,
             None => {
                 let open = Arc::new(place.open(entry, Open::Read).map_err(disk)?);
-                locked(&self.0.files).insert(*file, extent.entry, Arc::clone(&open));
+                self.0.files.lock().insert(*file, extent.entry, Arc::clone(&open));
                 open
             }
         };

@@ -20,7 +20,7 @@ use super::place::{FileIdentity, Place, drop_first_name};
 use super::prepare::{PrepareError, check_free};
 use super::read::each_part;
 use super::zeros::pieces_of_zeros;
-use super::{Item, PieceStore, locked};
+use super::{Item, PieceStore};
 use crate::database::DbError;
 
 /// Maximum number of pieces that are read to find out whether a `.part` belongs to a download.
@@ -75,7 +75,7 @@ impl PieceStore {
     /// Removes the `.part` of a resumed download that was forgotten meanwhile, unless another download uses the
     /// `.part`.
     fn remove_if_forgotten(&self, part: &Place, identity: &FileIdentity) {
-        let _adding = locked(&self.0.adding);
+        let _adding = self.0.adding.lock();
         let others =
             |(other, now): (&FileId, &Arc<Item>)| !now.whole() && now.row.part(other) == *part;
         let still =
@@ -204,7 +204,7 @@ impl PieceStore {
         if held != claimed {
             self.0.catalog.put_held(file, &held)?;
         }
-        let _adding = locked(&self.0.adding);
+        let _adding = self.0.adding.lock();
         if !self.knows(file, item) {
             return Err(PrepareError::Unknown);
         }

@@ -20,7 +20,7 @@ use super::hash::{Progress, hash};
 use super::place::{Place, Stamp};
 use super::read::away;
 use super::walk::{Walked, Without, cannot_read, vanished, walk};
-use super::{Item, PieceStore, attributes, changing_directory, known, locked};
+use super::{Item, PieceStore, attributes, changing_directory, known};
 use crate::database::DbError;
 use crate::unix_ms;
 
@@ -182,7 +182,7 @@ impl PieceStore {
         left_out: Vec<String>,
     ) -> Result<SharedFile, ShareError> {
         let file = FileId::of_manifest(&loaded.bytes);
-        let _adding = locked(&self.0.adding);
+        let _adding = self.0.adding.lock();
         let old = self.item(&file);
         let mut row = Row::new(&loaded, path, FileOrigin::Shared, false, unix_ms());
         match &old {
@@ -250,7 +250,7 @@ impl PieceStore {
     /// Checks that the list has room for one more file. The error is the number of files.
     pub(super) fn room_for_one(&self) -> Result<(), usize> {
         let known = self.items().len();
-        if known < locked(&self.0.limits).files_max { Ok(()) } else { Err(known) }
+        if known < self.0.limits.lock().files_max { Ok(()) } else { Err(known) }
     }
 
     /// Whether a path is the `.part` of an unfinished download.
@@ -301,7 +301,7 @@ impl PieceStore {
             // The files have not changed. They were only missing for a while.
             return Rehashed::Same(known(*file, &item.row));
         }
-        if let Some((_, why)) = locked(&item.mismatch).as_ref().filter(|(of, _)| *of == before) {
+        if let Some((_, why)) = item.mismatch.lock().as_ref().filter(|(of, _)| *of == before) {
             return Rehashed::Different(why.clone());
         }
         let different = |path: &str| {
@@ -332,7 +332,7 @@ impl PieceStore {
             let outcome = different(first.map_or("", |e| &manifest.entries[e.entry].path));
             if let Rehashed::Different(why) = &outcome {
                 // The result is kept, so the file is hashed again only after another change.
-                *locked(&item.mismatch) = Some((before, why.clone()));
+                *item.mismatch.lock() = Some((before, why.clone()));
             }
             return outcome;
         }
@@ -351,7 +351,7 @@ impl PieceStore {
         stamps: Vec<Stamp>,
     ) -> Rehashed {
         let loaded = loaded.with_stamps(stamps);
-        let _adding = locked(&self.0.adding);
+        let _adding = self.0.adding.lock();
         // During the hashing, the file may have been forgotten or shared from another path.
         if !self.item(file).is_some_and(|now| now.row == item.row) {
             return Rehashed::Forgotten;
@@ -359,7 +359,7 @@ impl PieceStore {
         match self.0.catalog.put_whole(file, &item.row, &loaded, &[]) {
             Ok(()) => {
                 self.forget_cached(file);
-                locked(&self.0.manifests).insert(*file, Arc::new(loaded));
+                self.0.manifests.lock().insert(*file, Arc::new(loaded));
                 Rehashed::Same(known(*file, &item.row))
             }
             Err(error) => Rehashed::Gone(error.to_string()),

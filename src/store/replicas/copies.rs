@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
 use kith_folders::FolderId;
 use kith_folders::replica::log_copy::LogCopy;
 use kith_mesh::NodeId;
 use kith_os::private;
+use parking_lot::Mutex;
 
 use super::directory::{ReplicaDirectory, unless_missing};
-use super::locked;
 use crate::state_dir::StateDir;
 
 /// The name of their directory in the state directory.
@@ -36,7 +36,7 @@ impl LogCopies {
     pub fn get(&self, folder: FolderId, replica: NodeId) -> Option<Arc<LogCopy>> {
         let path = self.directory(&folder)?.join(HEXLOWER.encode(&replica.0[..16]));
         let new = || Arc::new(LogCopy::new(Arc::new(ReplicaDirectory(path.clone()))));
-        let copy = locked(&self.open).entry((folder, replica)).or_insert_with(new).clone();
+        let copy = self.open.lock().entry((folder, replica)).or_insert_with(new).clone();
         let failure = copy.take_failure().map(io::Error::other);
         if let Some(error) = private::create_dir_all(&path).err().or(failure) {
             log::warn!("cannot keep a copy of a replica's log in {}: {error}", path.display());
@@ -46,7 +46,7 @@ impl LogCopies {
 
     /// Deletes the copies of a folder that was left.
     pub fn remove(&self, folder: &FolderId) {
-        locked(&self.open).retain(|(of, _), _| of != folder);
+        self.open.lock().retain(|(of, _), _| of != folder);
         if let Some(path) = self.directory(folder)
             && let Err(error) = unless_missing(std::fs::remove_dir_all(&path))
         {

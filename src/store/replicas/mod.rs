@@ -14,7 +14,7 @@ mod watched;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 pub use kith_folders::replica::archive::{Archive, Moment};
@@ -31,6 +31,7 @@ use kith_folders::{FOLDERS_MAX, FolderId};
 use kith_mesh::NodeId;
 use kith_os::Op;
 use kith_os::{path_bytes, path_from};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 pub use self::copies::LogCopies;
@@ -150,10 +151,6 @@ struct Inner {
     saving: Mutex<()>,
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 fn read_list(path: &Path) -> Result<BTreeMap<FolderId, Hosted>, String> {
     let list = match std::fs::read(path) {
         Ok(bytes) => checked::decode(HEADER, &bytes).map_err(str::to_owned),
@@ -206,15 +203,15 @@ impl ReplicaStore {
 
     /// All replicas and offers.
     pub fn rows(&self) -> Vec<HostedRow> {
-        locked(&self.0.rows).values().map(|(row, _)| row.clone()).collect()
+        self.0.rows.lock().values().map(|(row, _)| row.clone()).collect()
     }
 
     pub fn row(&self, folder: &FolderId) -> Option<HostedRow> {
-        locked(&self.0.rows).get(folder).map(|(row, _)| row.clone())
+        self.0.rows.lock().get(folder).map(|(row, _)| row.clone())
     }
 
     fn running(&self, folder: &FolderId) -> Option<Running> {
-        locked(&self.0.rows).get(folder).map(|(_, running)| running.clone())
+        self.0.rows.lock().get(folder).map(|(_, running)| running.clone())
     }
 
     /// The folder to which a recovery key belongs.
@@ -230,7 +227,7 @@ impl ReplicaStore {
         change: impl FnOnce(&mut Hosted),
     ) -> Result<(), HostError> {
         self.0.unreadable.clone().map_or(Ok(()), |why| Err(HostError::List(why)))?;
-        let _one_at_a_time = locked(&self.0.saving);
+        let _one_at_a_time = self.0.saving.lock();
         let mut list =
             BTreeMap::from_iter(self.rows().into_iter().map(|row| (row.folder, row.hosted)));
         let mut hosted = list.remove(&folder).or(new).ok_or(HostError::Unknown)?;
@@ -247,7 +244,7 @@ impl ReplicaStore {
                 Durability::Synced,
             )?;
         }
-        let mut rows = locked(&self.0.rows);
+        let mut rows = self.0.rows.lock();
         rows.entry(folder)
             .and_modify(|(row, _)| row.hosted = hosted.clone())
             .or_insert(unopened(folder, hosted));
@@ -298,7 +295,7 @@ impl ReplicaStore {
 
     fn change_entry(&self, folder: FolderId, change: HostChange) -> Result<(), HostError> {
         let running = self.running(&folder).ok_or(HostError::Unknown)?;
-        let mut running = locked(&running);
+        let mut running = running.lock();
         if let HostChange::Set { directory: Some(path), .. } = &change {
             ReplicaDirectory(path.clone())
                 .claim(&folder)
@@ -366,13 +363,13 @@ impl ReplicaStore {
         run: impl FnOnce(&mut Host) -> Result<T, Denial>,
     ) -> Result<T, Denial> {
         let running = self.running(&folder).ok_or(Denial::NotAccepted)?;
-        let mut running = locked(&running);
+        let mut running = running.lock();
         let result = self
             .opened(folder, &mut running)
             .and_then(|host| Ok((run(host)?, host.summary(unix_ms())?)));
         let condition = result.as_ref().map(|(_, summary)| *summary).map_err(Denial::clone);
         let host = running.as_ref().map(|(host, _)| host);
-        locked(&self.0.rows).entry(folder).and_modify(|(row, _)| {
+        self.0.rows.lock().entry(folder).and_modify(|(row, _)| {
             row.condition = Some(host.and_then(Host::obstacle).map_or(condition, Err));
             row.is_full = match &row.condition {
                 Some(Ok(summary)) => host.is_some_and(|host| host.is_full(summary)),

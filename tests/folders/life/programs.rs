@@ -4,12 +4,12 @@
 use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use kith_folders::is_conflict;
 use kith_folders::sqlite::database_of;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{LAP, Life, NAS, judge, live};
 use crate::folders::machine::{Machine, list, noise, sync, walk};
@@ -190,7 +190,7 @@ impl Life {
 /// Each of these tests fills two cores, so they do not run beside each other.
 fn take_turn() -> MutexGuard<'static, ()> {
     static TURN: Mutex<()> = Mutex::new(());
-    TURN.lock().unwrap_or_else(PoisonError::into_inner)
+    TURN.lock()
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use kith_core::wire::{Frame, decode, stream_data_head};
 use kith_folders::replica::code::RecoveryCode;
 use kith_folders::replica::encode;
 use kith_folders::replica::keys::SecretKey;
@@ -14,7 +15,6 @@ use kith_net::stream::Stream;
 use kith_net::tls::Tls;
 use kith_store::identity::Identity;
 use kith_streams::{StreamFrame, StreamTarget};
-use kith_core::wire::{Frame, decode, stream_data_head};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;

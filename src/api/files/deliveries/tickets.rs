@@ -1,7 +1,6 @@
 //! Finds the tickets in received messages, and remembers them, so that each message is read once.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use kith_actors::messages::Pull;
 use kith_actors::services::Services;
@@ -11,6 +10,7 @@ use kith_mesh::NodeId;
 use kith_pieces::deliveries::{DeliveryDirection, DeliveryKey};
 use kith_pieces::ticket::Ticket;
 use kith_text::size;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::common::answers::ask;
 use crate::common::failure::Failure;
@@ -111,7 +111,7 @@ impl TicketCache {
     }
 
     fn searches(&self) -> MutexGuard<'_, BTreeMap<NodeId, Search>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

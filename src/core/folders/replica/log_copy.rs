@@ -3,7 +3,9 @@
 //! It saves downloads, and lets the member repair a log whose records the replica has lost. If it
 //! cannot be used, the records come from the replica.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::packs::{PackItem, Packs, Storage};
 use super::protocol::{
@@ -34,15 +36,11 @@ impl LogCopy {
 
     /// Why the copy has not been used since the last call, if it has not. It is then tried again.
     pub fn take_failure(&self) -> Option<Denial> {
-        self.lock().take_if(|packs| packs.is_err())?.err()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<Result<Packs, Denial>>> {
-        self.packs.lock().unwrap_or_else(PoisonError::into_inner)
+        self.packs.lock().take_if(|packs| packs.is_err())?.err()
     }
 
     fn with<T: Default>(&self, run: impl FnOnce(&mut Packs) -> Result<T, Denial>) -> T {
-        let mut state = self.lock();
+        let mut state = self.packs.lock();
         let packs = state.get_or_insert_with(|| Packs::open(self.storage.clone(), "log", 0));
         packs.as_mut().map_err(|denial| denial.clone()).and_then(run).unwrap_or_else(|denial| {
             *packs = Err(denial);

@@ -7,10 +7,11 @@ use std::mem::MaybeUninit;
 use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
 use rustix::io::Errno;
 
@@ -63,12 +64,12 @@ impl Backend {
         let mut how = WatchFlags::EXCL_UNLINK | WatchFlags::ONLYDIR;
         how.set(WatchFlags::DONT_FOLLOW, !follow);
         let (inotify, removals) = {
-            let state = self.0.lock();
+            let state = self.0.state.lock();
             (self.0.inotify()?, state.removals)
         };
         // The disk may hang, so this holds no lock. Notices count from the moment that the directory is in the map.
         let mut number = inotify::add_watch(inotify, directory, wanted | how)?;
-        let mut state = self.0.lock();
+        let mut state = self.0.state.lock();
         if state.removals != removals {
             // The watch may have been removed under an earlier path of the directory.
             number = inotify::add_watch(inotify, directory, wanted | how)?;
@@ -90,7 +91,7 @@ impl Backend {
     }
 
     pub(crate) fn forget(&self, root: &Path) {
-        let mut state = self.0.lock();
+        let mut state = self.0.state.lock();
         let Some(inotify) = self.0.inotify.get() else { return };
         let below =
             state.numbers.range(Arc::from(root)..).take_while(|(path, _)| path.starts_with(root));
@@ -103,7 +104,7 @@ impl Backend {
 
 impl Drop for Backend {
     fn drop(&mut self) {
-        self.0.lock().ended = true;
+        self.0.state.lock().ended = true;
         let Some(inotify) = self.0.inotify.get() else { return };
         // Adds a watch and removes it at once. The removal causes a notice, which wakes the reader, and the reader then
         // ends.
@@ -114,10 +115,6 @@ impl Drop for Backend {
 }
 
 impl Shared {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn inotify(&self) -> io::Result<&OwnedFd> {
         if let Some(made) = self.inotify.get() {
             return Ok(made);
@@ -134,7 +131,7 @@ impl Shared {
             match reader.next() {
                 Ok(event) => {
                     let name = event.file_name().map(|name| OsStr::from_bytes(name.to_bytes()));
-                    let mut state = self.lock();
+                    let mut state = self.state.lock();
                     if state.ended {
                         return;
                     }

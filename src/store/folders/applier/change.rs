@@ -20,7 +20,6 @@ use super::super::git;
 use super::super::guard::link_to_rules;
 use super::super::history::{History, surface};
 use super::super::root::{CASE_CLASH, NO_LINKS, Place};
-use super::super::site::locked;
 use super::super::stamp::{DIRECTORY, is_as_it_was, provisional, stamp, stamp_of_placed};
 use super::in_use::judge;
 use super::journal::Planned;
@@ -100,7 +99,7 @@ impl Applier<'_> {
         if self.root.conditions.filter.ignores(&change.path, *kind == Kind::Directory) {
             return Err(Failure::Refused("it is ignored here"));
         }
-        if locked(&self.site.unfinished).concerns(&change.path) {
+        if self.site.unfinished.lock().concerns(&change.path) {
             return Err(Failure::Refused("an earlier change to it is not finished yet"));
         }
         if kind.is_live() {
@@ -297,7 +296,7 @@ impl Applier<'_> {
                     "the old version of {} will be archived later: {error}",
                     self.site.path(&change.path).display()
                 );
-                locked(&self.site.unfinished).add(planned.clone(), false);
+                self.site.unfinished.lock().add(planned.clone(), false);
             }
         }
         Ok(done)

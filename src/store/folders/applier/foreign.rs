@@ -14,7 +14,7 @@ use super::super::database::{COMPANIONS, Database, holds_pages, is_companion};
 use super::super::hash;
 use super::super::history::History;
 use super::super::root::Place;
-use super::super::site::{Site, locked};
+use super::super::site::Site;
 use super::super::stamp::unrounded;
 use super::Failure;
 use super::in_use::{Outgoing, Programs};
@@ -59,7 +59,7 @@ pub fn move_to_history(site: &Site, place: &Place, path: &str, meta: &Meta) -> i
 /// Moves a lock or litter to the history, if it is foreign.
 pub fn clear_transient(site: &Site, place: &Place, path: &str) -> io::Result<()> {
     let Some(meta) = foreign(site, place, path)? else { return Ok(()) };
-    let _applying = locked(&site.applying);
+    let _applying = site.applying.lock();
     move_to_history(site, place, path, &meta)
 }
 
@@ -133,7 +133,7 @@ pub fn clear_outdated(site: &Site, place: &Place, path: &str, meta: &Meta) -> io
     if companions.is_empty() {
         return Ok(true);
     }
-    let _applying = locked(&site.applying);
+    let _applying = site.applying.lock();
     match clear(site, (place, path, meta), &companions) {
         Ok(()) => Ok(true),
         Err(Failure::Disk(error)) => Err(error),

@@ -18,7 +18,7 @@ use super::super::git;
 use super::super::hash::kind_of;
 use super::super::history::History;
 use super::super::partial::partial_name;
-use super::super::site::{Site, locked};
+use super::super::site::Site;
 use super::super::staging::NEW;
 use super::super::stamp::stamp;
 use super::stage::{Role, temporary_name};
@@ -118,7 +118,7 @@ impl Applier<'_> {
     /// Writes the journal: what is left from earlier batches, and this one. It is not synced. After a loss of power, a
     /// file from another member may count as a local change, and displaced files go to the history without their names.
     pub(super) fn write_journal(&self, batch: &[Planned]) -> io::Result<()> {
-        let unfinished = locked(&self.site.unfinished);
+        let unfinished = self.site.unfinished.lock();
         let earlier = unfinished
             .unsaved
             .iter()
@@ -169,10 +169,10 @@ impl Applier<'_> {
 
     /// Finishes the changes that an earlier run has begun, and saves the rows of those that it made.
     pub fn recover(site: &Site) -> io::Result<()> {
-        let _applying = locked(&site.applying);
+        let _applying = site.applying.lock();
         if unless_gone(site.open_own(NEW, false))?.is_none() && site.inspect().is_ok() {
             // Nothing was ever applied here, and the disk may be read-only.
-            locked(&site.unfinished).recovered = true;
+            site.unfinished.lock().recovered = true;
             return Ok(());
         }
         let mut applier = Applier::new(site, unix_ms()).map_err(io::Error::other)?;
@@ -180,7 +180,7 @@ impl Applier<'_> {
         let mut rows = Vec::new();
         for planned in applier.read_journal()? {
             let change = &planned.change;
-            if locked(&site.unfinished).concerns(&change.path) {
+            if site.unfinished.lock().concerns(&change.path) {
                 continue;
             }
             match applier.finish(&planned).and_then(|done| applier.outcome(change, done)) {
@@ -190,19 +190,19 @@ impl Applier<'_> {
                         "cannot finish a change to {} yet: {error}",
                         site.path(&change.path).display()
                     );
-                    locked(&site.unfinished).add(planned, true);
+                    site.unfinished.lock().add(planned, true);
                 }
             }
             applier.touched.extend(rows.last().map(|row| split(&row.path).0.to_owned()));
         }
         applier.sync_directories()?;
         let saved = site.save(rows, None);
-        locked(&site.unfinished).recovered = true;
+        site.unfinished.lock().recovered = true;
         saved.map_err(io::Error::other)?;
-        locked(&site.unfinished).keep_unsaved(None);
+        site.unfinished.lock().keep_unsaved(None);
         applier.write_journal(&[])?;
         unless_gone(applier.staging.remove_file(JOURNAL_OF_FORMAT_2))?;
-        if locked(&site.unfinished).is_empty() { applier.clear_away() } else { Ok(()) }
+        if site.unfinished.lock().is_empty() { applier.clear_away() } else { Ok(()) }
     }
 
     /// The result of an interrupted change, if it was made and the index does not know that yet.
@@ -250,9 +250,9 @@ impl Applier<'_> {
 
     /// Tries again to put away the temporary files of failed changes.
     pub fn retry(site: &Site) {
-        let _applying = locked(&site.applying);
+        let _applying = site.applying.lock();
         // If the folder cannot be opened, this is tried when it is back.
-        if !locked(&site.unfinished).is_empty()
+        if !site.unfinished.lock().is_empty()
             && let Ok(applier) = Applier::new(site, unix_ms())
         {
             applier.finish_unfinished();
@@ -260,14 +260,16 @@ impl Applier<'_> {
     }
 
     fn finish_unfinished(&self) {
-        let interrupted = locked(&self.site.unfinished).interrupted.clone();
+        let interrupted = self.site.unfinished.lock().interrupted.clone();
         for (planned, _) in interrupted {
             if self
                 .finish(&planned)
                 .inspect_err(|error| log::debug!("{}: {error}", planned.change.path))
                 .is_ok()
             {
-                locked(&self.site.unfinished)
+                self.site
+                    .unfinished
+                    .lock()
                     .interrupted
                     .retain(|(other, _)| other.number != planned.number);
                 self.site.history.reconcile_soon();
@@ -285,7 +287,7 @@ impl Applier<'_> {
                     "cannot remove the temporary files of {} yet: {error}",
                     planned.change.path
                 );
-                locked(&self.site.unfinished).add(planned.clone(), displaced);
+                self.site.unfinished.lock().add(planned.clone(), displaced);
             }
         }
     }

@@ -35,7 +35,7 @@ use self::subtree::Subtrees;
 use super::git::packed;
 use super::partial::Partial;
 use super::root::{Place, Root};
-use super::site::{Site, locked};
+use super::site::Site;
 use super::staging::{NEW, relatives};
 use super::tables::{Change, StoredFile};
 use crate::pieces::place::split;
@@ -134,11 +134,11 @@ impl<'a> Applier<'a> {
 
     /// Applies changes, and returns the events for the core. The rows are in the index when this returns.
     pub fn run(site: &Site, changes: Vec<Apply>) -> Vec<Event> {
-        let _applying = locked(&site.applying);
+        let _applying = site.applying.lock();
         let at_ms = changes.iter().map(|change| change.at_ms).max().unwrap_or_default();
         changes.iter().for_each(|change| relatives::note_deletion(site, change));
         let mut planned: Vec<Planned> =
-            changes.into_iter().map(|change| locked(&site.unfinished).plan(change)).collect();
+            changes.into_iter().map(|change| site.unfinished.lock().plan(change)).collect();
         let results = match Applier::new(site, at_ms) {
             Ok(mut applier) => {
                 applier.git.prepare(&applier.root, &mut planned);
@@ -205,7 +205,7 @@ impl<'a> Applier<'a> {
         });
         let saved = self.site.save(rows.flatten().collect(), None);
         // Until the rows are saved, the journal shows which files came from other members.
-        locked(&self.site.unfinished).keep_unsaved(saved.is_err().then_some(planned));
+        self.site.unfinished.lock().keep_unsaved(saved.is_err().then_some(planned));
         if let Err(error) = self.write_journal(&[]) {
             log::debug!("cannot remove an outdated journal, which is harmless: {error}");
         }
@@ -301,7 +301,7 @@ impl<'a> Applier<'a> {
 
     /// Removes these directories if they are empty.
     pub fn prune(site: &Site, directories: &[FolderPath]) {
-        let _applying = locked(&site.applying);
+        let _applying = site.applying.lock();
         // A folder that cannot be opened is stopped by its next scan.
         let Ok(root) = Root::open(site) else { return };
         for path in directories.iter().filter(|path| !root.conditions.filter.skips(path, true)) {

@@ -5,7 +5,6 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 
 use super::super::root::Root;
-use super::super::site::locked;
 use super::journal::Planned;
 use super::{Applier, Done, Failure};
 use crate::pieces::place::split;
@@ -17,7 +16,7 @@ impl Applier<'_> {
     /// Applies one change, by copying if renaming is refused.
     pub(super) fn apply_or_copy(&mut self, planned: &Planned) -> Result<Done, Failure> {
         let directory = split(&planned.change.path).0;
-        let is_distant = locked(&self.site.unfinished).distant.contains(directory);
+        let is_distant = self.site.unfinished.lock().distant.contains(directory);
         if is_distant && let Err(why) = self.enter_distant(directory) {
             log::debug!("{directory} is not treated as another disk: {why}");
         }
@@ -32,7 +31,7 @@ impl Applier<'_> {
     }
 
     fn remember_distant(&self, directory: &str) {
-        let distant = &mut locked(&self.site.unfinished).distant;
+        let distant = &mut self.site.unfinished.lock().distant;
         if distant.len() >= DISTANT_MAX {
             distant.clear();
         }

@@ -8,7 +8,7 @@ use kith_os::{Dir, unless_gone};
 
 use super::super::created::create_whole;
 use super::super::root::Place;
-use super::super::site::{Site, locked};
+use super::super::site::Site;
 use super::super::stamp::age;
 
 /// The content of kith's locks, by which it knows them after a crash.
@@ -56,7 +56,7 @@ impl Drop for Lock {
 /// Removes a lock if kith has left it behind.
 pub fn clear_own(site: &Site, dir: &Dir, lock: &[u8]) -> io::Result<()> {
     if lock.ends_with(b".lock") && is_own(dir, lock)? {
-        let _applying = locked(&site.applying);
+        let _applying = site.applying.lock();
         if is_own(dir, lock)? {
             dir.remove_file(lock)?;
         }

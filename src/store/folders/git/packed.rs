@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use kith_folders::entry::{Content, Kind};
 use kith_folders::filter::TEMPORARY_PREFIX;
@@ -12,11 +12,12 @@ use kith_folders::git::{GitFile, PACKED_REFS};
 use kith_folders::index::{Row, Seen, Stamp, fnv1a};
 use kith_os::{File, rename, unless_gone};
 use kith_pieces::names::{real, real_path};
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 
 use super::super::created::create_whole;
 use super::super::root::{Place, Root};
-use super::super::site::{Site, locked};
+use super::super::site::Site;
 use super::super::sources::open_live;
 use super::super::stamp::{stamp, unsettled};
 use super::lock::Lock;
@@ -35,7 +36,7 @@ pub fn all(site: &Site, repository: &str) -> io::Result<Arc<PackedRefs>> {
     let path = format!("{repository}/{PACKED_REFS}");
     let Some(file) = unless_gone(open_live(site, &path))? else { return Ok(Arc::default()) };
     let meta = file.meta()?;
-    let mut last = locked(&site.packed.0);
+    let mut last = site.packed.0.lock();
     if let Some((.., packed)) =
         last.as_ref().filter(|last| last.0 == path && last.1 == stamp(&meta))
     {

@@ -9,7 +9,7 @@ use kith_folders::scan::ScanConditions;
 use kith_os::Meta;
 
 use super::super::admin::EXCLUDED_MAX;
-use super::super::site::{Site, locked};
+use super::super::site::Site;
 use super::Guard;
 use super::marking::entry_mark;
 use crate::pieces::place::split;
@@ -26,7 +26,7 @@ impl Site {
     /// Whether a withheld or excluded path is at or below a path, or replaced rules apply there.
     pub(super) fn needs_mark(&self, guard: &Guard, path: &str) -> bool {
         within(&guard.saved.withheld, path).next().is_some()
-            || within(&locked(&self.options).selection.excluded, path).next().is_some()
+            || within(&self.options.lock().selection.excluded, path).next().is_some()
             || guard.privacy.files.has_outgoing(path)
     }
 
@@ -50,7 +50,7 @@ impl Site {
 
     /// Whether renames must be followed.
     pub fn has_marks(&self) -> bool {
-        !locked(&self.guard).privacy.marks.is_empty()
+        !self.guard.lock().privacy.marks.is_empty()
     }
 
     /// Notes how to recognise the directory of a rule file, if rules apply there that a rename would leave behind.
@@ -78,7 +78,7 @@ impl Site {
 
     /// Withholds what has come to a path from a withheld or excluded one.
     pub fn observe_entry(&self, path: &str, meta: &Meta) -> Arc<ScanConditions> {
-        let guard = &mut *locked(&self.guard);
+        let guard = &mut *self.guard.lock();
         let (directory, name) = split(path);
         if !directory.is_empty() && !guard.saved.anchors.keeps_identity(directory) {
             self.recognise(guard, (directory, name), entry_mark(name, meta));
@@ -128,10 +128,10 @@ impl Site {
     /// Repeats the rules around included paths under a new name. If those paths were withheld with
     /// the rest, the members would delete them.
     fn include_moved(&self, guard: &Guard, from: &str, to: &str) {
-        if !locked(&self.options).selection.leads_to_included(from) {
+        if !self.options.lock().selection.leads_to_included(from) {
             return;
         }
-        let selection = locked(&self.options).selection.clone();
+        let selection = self.options.lock().selection.clone();
         let rules = selection.without(&guard.saved.withheld).renamed(from, to);
         if rules.is_empty() || selection.len() + rules.len() > EXCLUDED_MAX {
             return;
@@ -148,14 +148,14 @@ impl Site {
 
     fn withhold_moved(&self, guard: &mut Guard, from: &str, to: &str) {
         let mut kept = BTreeSet::from_iter(within(&guard.saved.withheld, from).cloned());
-        kept.extend(within(&locked(&self.options).selection.excluded, from).cloned());
+        kept.extend(within(&self.options.lock().selection.excluded, from).cloned());
         let vacated = matches!(self.stat(from), Ok(None));
         for old in kept {
             let new = format!("{to}{}", &old[from.len()..]);
             if matches!(self.stat(&new), Ok(None)) {
                 continue;
             }
-            let is_excluded = locked(&self.options).selection.excluded.contains(&new);
+            let is_excluded = self.options.lock().selection.excluded.contains(&new);
             let withheld = &mut guard.saved.withheld;
             // An editor that renames a file itself is about to write a new one in its place.
             if vacated && old != from {

@@ -7,7 +7,7 @@ use kith_folders::OWN_DIRECTORY;
 use kith_folders::filter::GIT_RULES_FILE;
 use kith_os::{Dir, unless_gone};
 
-use super::super::site::{Site, locked};
+use super::super::site::Site;
 use super::{identity, write_marker};
 
 /// The directory is created again only after the root was at rest for this long, because its removal may be the
@@ -39,7 +39,7 @@ impl Site {
     /// Marks the root again if it is the very directory that was indexed, has files, and has lost [`OWN_DIRECTORY`]. The
     /// generation is lost with that, so files that are missing, too, are held.
     pub fn repair_marker(&self) -> io::Result<()> {
-        let guard = &mut *locked(&self.guard);
+        let guard = &mut *self.guard.lock();
         let earlier = guard.loss.take();
         let Some(root) = unless_gone(self.open_root())? else { return Ok(()) };
         if unless_gone(root.stat(OWN_DIRECTORY.as_bytes()))?.is_some()

@@ -9,7 +9,7 @@ use kith_os::{Dir, unless_gone};
 use kith_pieces::names::check_path;
 use serde::{Deserialize, Serialize};
 
-use super::super::site::{Site, locked};
+use super::super::site::Site;
 use super::{Guard, Privacy};
 use crate::database::{decode, encode};
 
@@ -48,7 +48,7 @@ impl Site {
         guard.privacy.serial = serial;
         guard.privacy.ignoring.gitignore |= ignoring.gitignore;
         guard.privacy.files.catch_up(files);
-        let known = locked(&self.options).selection.excluded.clone();
+        let known = self.options.lock().selection.excluded.clone();
         let is_valid = |path: &&String| check_path(path).is_ok();
         // The deletion of excluded files that are gone is held instead.
         let forgotten = record.excluded.difference(&known).filter(is_valid);
@@ -73,7 +73,7 @@ impl Site {
         {
             return Ok(());
         }
-        let excluded = locked(&self.options).selection.excluded.clone();
+        let excluded = self.options.lock().selection.excluded.clone();
         let record = Record {
             folder: self.id,
             excluded,

@@ -13,7 +13,7 @@ use kith_folders::scan::ScanConditions;
 use kith_os::{Dir, Meta, unless_gone};
 use kith_pieces::names::{check_path, portable_path, real};
 
-use super::super::site::{Site, descend, locked};
+use super::super::site::{Site, descend};
 use super::Guard;
 use super::kept::WITHHELD_MAX;
 use crate::boot_ms;
@@ -141,7 +141,7 @@ impl Site {
         dir: Option<&Dir>,
         directory: &str,
     ) -> io::Result<Arc<ScanConditions>> {
-        let guard = &mut *locked(&self.guard);
+        let guard = &mut *self.guard.lock();
         let git = guard.privacy.ignoring.gitignore.then_some(GIT_RULES_FILE);
         if let Some(dir) = dir.filter(|_| git.is_some())
             && unless_gone(dir.stat(GIT.as_bytes()))?.is_some()
@@ -160,12 +160,12 @@ impl Site {
 
     /// The directories at and below a path that had rules when they were last read.
     pub fn directories_with_rules(&self, path: &str) -> BTreeSet<String> {
-        locked(&self.guard).privacy.files.directories_within(path)
+        self.guard.lock().privacy.files.directories_within(path)
     }
 
     /// Keeps the present rules in force if the applier is about to change them with one of these paths.
     pub fn expect_changes<'a>(&self, paths: impl IntoIterator<Item = &'a str>) -> io::Result<()> {
-        let guard = &mut *locked(&self.guard);
+        let guard = &mut *self.guard.lock();
         let git = guard.privacy.ignoring.gitignore;
         let mut concerned = false;
         for path in paths {
@@ -183,8 +183,8 @@ impl Site {
     /// Reads the rule files that the applier has changed.
     pub fn observe_changes(&self) {
         // A change that is not finished may yet replace a rule file.
-        let finished = locked(&self.unfinished).is_empty();
-        let guard = &mut *locked(&self.guard);
+        let finished = self.unfinished.lock().is_empty();
+        let guard = &mut *self.guard.lock();
         for path in guard.privacy.files.expected().clone() {
             let Ok(root) = self.open_marked() else { return };
             let observed = unless_gone(descend(root, split(&path).0, None))
@@ -213,7 +213,7 @@ impl Site {
 
     /// The replaced rules, if there are any that a full scan can end.
     pub fn replaced_rules(&self) -> Option<Replaced> {
-        self.replaced(&locked(&self.guard))
+        self.replaced(&self.guard.lock())
     }
 
     /// Stops withholding the paths that changed rules ignore again. A private file that only passes
@@ -243,7 +243,7 @@ impl Site {
     /// Follows a scan that has seen the whole folder: withholds the paths that only replaced rules covered, and drops
     /// those rules. If there are too many paths, the rules stay in force instead.
     pub fn end_survey(&self, covered: Option<(Replaced, Covered)>) -> Result<(), DbError> {
-        let guard = &mut *locked(&self.guard);
+        let guard = &mut *self.guard.lock();
         if !std::mem::replace(&mut guard.privacy.files.surveyed, true) {
             guard.privacy_changed();
         }

@@ -18,7 +18,7 @@ use kith_os::Meta;
 use kith_pieces::names::{check_path, portable_path};
 
 use super::super::git::{self, row};
-use super::super::site::{Site, locked};
+use super::super::site::Site;
 use super::super::stamp::stamp;
 use super::super::tables::{Item, Tables};
 use super::Guard;
@@ -129,12 +129,12 @@ impl Site {
     /// has found written. Returns what cannot be read.
     pub fn follow_indexes(&self, found: &[Found]) -> Vec<(String, io::Error)> {
         let mut errors = Vec::new();
-        if !changed_work_trees(self, &locked(&self.guard)).is_empty() {
+        if !changed_work_trees(self, &self.guard.lock()).is_empty() {
             // The applier must be the first to read an index that it has written.
-            let _applying = locked(&self.applying);
-            errors = read_changed(self, &mut locked(&self.guard), false);
+            let _applying = self.applying.lock();
+            errors = read_changed(self, &mut self.guard.lock(), false);
         }
-        let guard = &mut *locked(&self.guard);
+        let guard = &mut *self.guard.lock();
         for Found { path, now, .. } in found {
             if let Some((seen, _)) = now
                 && guard.tracked.is_untracked(path)
@@ -148,7 +148,7 @@ impl Site {
 
     /// Reads the indexes among the paths that the applier has changed.
     pub fn follow_received_indexes<'a>(&self, paths: impl Iterator<Item = &'a str>) {
-        let guard = &mut *locked(&self.guard);
+        let guard = &mut *self.guard.lock();
         let mut is_concerned = false;
         for path in paths.filter(|path| is_part_of_index(path) || split(path).1 == GIT) {
             is_concerned = guard.privacy.ignoring.gitignore;

@@ -43,7 +43,7 @@ impl History<'_> {
     pub fn page(self, scope: &str, cursor: &Cursor, member: bool) -> io::Result<HistoryPage> {
         let site = self.0;
         self.reconcile_if_needed()?;
-        let filter = super::locked(&site.guard).conditions().filter.clone();
+        let filter = site.guard.lock().conditions().filter.clone();
         let mut page = Collector::default();
         let next = match cursor {
             Cursor::Current(after) => {

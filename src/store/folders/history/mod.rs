@@ -7,7 +7,6 @@ mod tidy;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io::{self, ErrorKind};
-use std::sync::Mutex;
 
 use kith_folders::conflict_path;
 use kith_folders::entry::Content;
@@ -16,9 +15,10 @@ use kith_folders::index::{FolderPath, above};
 use kith_folders::retention::weight;
 use kith_os::{Dir, File, FileType, Meta, unless_gone};
 use kith_pieces::names::real;
+use parking_lot::Mutex;
 
 use super::root::Place;
-use super::site::{Site, descend, locked};
+use super::site::{Site, descend};
 use super::sources::open_live;
 use super::tables::{Change, HistoryRow, Source, StoredFile};
 use crate::pieces::place::split;
@@ -67,12 +67,12 @@ struct Ledger {
 
 impl HistoryState {
     pub fn protect(&self, intervals: Vec<(u64, u64)>) {
-        locked(&self.ledger).protected = intervals;
+        self.ledger.lock().protected = intervals;
     }
 
     /// There may be files without records.
     pub fn reconcile_soon(&self) {
-        locked(&self.ledger).reconciled = false;
+        self.ledger.lock().reconciled = false;
     }
 }
 
@@ -128,7 +128,7 @@ impl History<'_> {
                 let bytes = change.row().map_or(0, |row| row.kind().bytes());
                 real_size(bytes, || open_live(self.0, &change.path))
             });
-            let mut ledger = locked(&self.0.history.ledger);
+            let mut ledger = self.0.history.ledger.lock();
             if ledger.touched.len() <= TOUCHED_MAX {
                 ledger.touched.insert(change.path.clone());
             }

@@ -11,7 +11,6 @@ use kith_os::{Dir, unless_gone};
 use kith_pieces::names::{check_path, portable, real};
 
 use super::super::hash::kind_of;
-use super::super::site::locked;
 use super::super::tables::{HistoryRow, StoredFile};
 use super::{History, TRASH};
 use crate::pieces::place::split;
@@ -24,11 +23,11 @@ type Files = BTreeSet<(u64, String)>;
 
 impl History<'_> {
     pub(in crate::folders) fn reconcile_if_needed(self) -> io::Result<()> {
-        if locked(&self.0.history.ledger).reconciled {
+        if self.0.history.ledger.lock().reconciled {
             return Ok(());
         }
-        let _working = locked(&self.0.history.working);
-        if locked(&self.0.history.ledger).reconciled { Ok(()) } else { self.reconcile() }
+        let _working = self.0.history.working.lock();
+        if self.0.history.ledger.lock().reconciled { Ok(()) } else { self.reconcile() }
     }
 
     /// The caller holds the lock `working`.
@@ -36,7 +35,7 @@ impl History<'_> {
         let site = self.0;
         site.open_marked().map_err(|_| io::Error::other("the folder is missing"))?;
         // No file enters or leaves the history while both sides are read.
-        let applying = locked(&site.applying);
+        let applying = site.applying.lock();
         if let Some(error) = site.tables().save_error() {
             return Err(io::Error::other(error));
         }
@@ -61,7 +60,7 @@ impl History<'_> {
         for files in Vec::from_iter(unknown).chunks(BATCH) {
             self.import(files)?;
         }
-        locked(&site.history.ledger).reconciled = true;
+        site.history.ledger.lock().reconciled = true;
         Ok(())
     }
 

@@ -16,7 +16,6 @@ use kith_text::size;
 
 use super::super::hash::kind_of;
 use super::super::root::Root;
-use super::super::site::locked;
 use super::super::tables::{HistoryRow, Item, StoredFile};
 use super::{History, TOUCHED_MAX, TRASH, surface};
 use crate::paths;
@@ -109,11 +108,11 @@ impl History<'_> {
     /// Thins the history out. Returns its disk use, and whether a program has one of its files open.
     pub fn tidy(self, tidy: &Tidy) -> io::Result<(HistoryUsage, bool)> {
         let site = self.0;
-        let _working = locked(&site.history.working);
+        let _working = site.history.working.lock();
         let root = site.open_marked().map_err(|_| io::Error::other("the folder is missing"))?;
         let space = root.space()?;
         let max_bytes = self.cap(&root)?;
-        let mut ledger = locked(&site.history.ledger);
+        let mut ledger = site.history.ledger.lock();
         let touched = std::mem::take(&mut ledger.touched);
         let recent: BTreeSet<FolderPath> = ledger.recent.iter().cloned().collect();
         // A pass over everything is repeated only once the history has grown by a tenth.
@@ -140,7 +139,7 @@ impl History<'_> {
             self.watch_open(&open);
         }
         let short = root.space()?.shortfall(0) > 0;
-        let ledger = locked(&site.history.ledger);
+        let ledger = site.history.ledger.lock();
         let fills_disk =
             ledger.bytes > 0 && (ledger.starving || short && ledger.bytes >= space.shortfall(0));
         Ok((
@@ -150,7 +149,7 @@ impl History<'_> {
     }
 
     fn cap(self, root: &Dir) -> io::Result<u64> {
-        Ok(match locked(&self.0.options).history_max_bytes {
+        Ok(match self.0.options.lock().history_max_bytes {
             0 => root.space()?.size.map_or(CAP_WITHOUT_SIZE, |size| size / DISK_SHARE),
             chosen => chosen,
         })
@@ -158,7 +157,7 @@ impl History<'_> {
 
     /// Remembers the files that programs have open, so that they are checked until they are closed, and once more.
     fn watch_open(self, open: &BTreeSet<(u64, FolderPath)>) {
-        let mut ledger = locked(&self.0.history.ledger);
+        let mut ledger = self.0.history.ledger.lock();
         ledger.open = !open.is_empty();
         for (_, path) in open {
             if !ledger.recent.contains(path) {
@@ -173,7 +172,7 @@ impl History<'_> {
         checked: &BTreeSet<FolderPath>,
     ) -> io::Result<()> {
         let site = self.0;
-        let protected = locked(&site.history.ledger).protected.clone();
+        let protected = site.history.ledger.lock().protected.clone();
         let mut survey = Survey::default();
         for path in touched.union(checked) {
             let rows = site.tables().records_of(&site.id, path).map_err(io::Error::other)?;
@@ -185,7 +184,7 @@ impl History<'_> {
     /// Goes through the whole history. `needed`: disk space to free, apart from the cap.
     fn tidy_all(self, max_bytes: u64, needed: u64, check: bool) -> io::Result<()> {
         let site = self.0;
-        let protected = locked(&site.history.ledger).protected.clone();
+        let protected = site.history.ledger.lock().protected.clone();
         let clock = (site.age_ms(), &protected[..]);
         let mut survey = Survey::default();
         let mut current = (String::new(), Vec::new());
@@ -215,7 +214,7 @@ impl History<'_> {
         survey.decided.extend(evicted.into_iter().map(|version| (version, Verdict::Unstore)));
         survey.decided.extend(self.surplus_records(survey.bare_ages)?);
         {
-            let mut ledger = locked(&site.history.ledger);
+            let mut ledger = site.history.ledger.lock();
             ledger.versions = survey.versions + thinned;
             ledger.bytes = survey.bytes + thinned_bytes;
         }
@@ -228,7 +227,7 @@ impl History<'_> {
                 .put_item(&site.id, Item::Age, &site.age_ms())
                 .map_err(io::Error::other)?;
         }
-        let mut ledger = locked(&site.history.ledger);
+        let mut ledger = site.history.ledger.lock();
         // Versions that have arrived during the pass count as growth.
         ledger.bytes_after_pass = ledger.bytes.min(survey.bytes.saturating_sub(evicted_bytes));
         ledger.exhausted_at = None;
@@ -293,7 +292,7 @@ impl History<'_> {
                 match self.act_on(version, stored, verdict) {
                     Ok(false) => {}
                     Ok(true) => {
-                        locked(&site.history.ledger).subtract(version.bytes);
+                        site.history.ledger.lock().subtract(version.bytes);
                         removed = (removed.0 + 1, removed.1 + version.bytes);
                         edits.push((version, verdict));
                     }
@@ -336,7 +335,7 @@ impl History<'_> {
             && meta.kind == FileType::File
             && meta.links == 1;
         if written && self.differs(version, kind_of(&dir, &name, &meta)?)? {
-            let _applying = locked(&self.0.applying);
+            let _applying = self.0.applying.lock();
             let root =
                 Root::open(self.0).map_err(|_| io::Error::other("the folder has stopped"))?;
             if root.conditions.filter.ignores(&version.path, false) {
@@ -383,9 +382,9 @@ impl History<'_> {
         if needed == 0 || shortfall()? == 0 {
             return Ok(());
         }
-        let _working = locked(&site.history.working);
+        let _working = site.history.working.lock();
         let (bytes, exhausted) = {
-            let ledger = locked(&site.history.ledger);
+            let ledger = site.history.ledger.lock();
             (ledger.bytes, ledger.exhausted_at == Some(ledger.bytes))
         };
         // Versions are not given up for a file that would not fit anyway.
@@ -393,8 +392,8 @@ impl History<'_> {
             self.tidy_all(self.cap(dir)?, shortfall()?, false)?;
         }
         let missing = shortfall()?;
-        *locked(&site.usable_bytes) = dir.space()?.usable();
-        let mut ledger = locked(&site.history.ledger);
+        *site.usable_bytes.lock() = dir.space()?.usable();
+        let mut ledger = site.history.ledger.lock();
         if missing == 0 {
             return Ok(());
         }
@@ -413,7 +412,7 @@ impl History<'_> {
     /// Removes all stored versions at and below a path. Returns their number and size.
     pub fn purge(self, scope: &str) -> io::Result<(u64, u64)> {
         let site = self.0;
-        let _working = locked(&site.history.working);
+        let _working = site.history.working.lock();
         self.reconcile()?;
         let mut versions = Vec::new();
         let visited = site.tables().visit_records(&site.id, scope, ("", 0), |path, row| {
@@ -425,7 +424,7 @@ impl History<'_> {
             ControlFlow::Continue(())
         });
         visited.map_err(io::Error::other)?;
-        locked(&site.history.ledger).starving = false;
+        site.history.ledger.lock().starving = false;
         self.carry_out(&versions)
     }
 }

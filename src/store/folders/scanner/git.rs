@@ -12,7 +12,6 @@ use kith_pieces::names::{check_path, portable_path, real};
 
 use super::super::applier::foreign::move_to_history;
 use super::super::git::{self, lock, packed};
-use super::super::site::locked;
 use super::Scanner;
 use crate::pieces::place::split;
 
@@ -87,7 +86,7 @@ impl Scanner<'_> {
     /// A conflict that is settled through a replica gets a copy whatever its content is.
     fn clear_needless_copy(&self, path: &str) -> io::Result<()> {
         let site = self.site();
-        let _applying = locked(&site.applying);
+        let _applying = site.applying.lock();
         if let Some((place, meta)) = self.root.locate(path)?
             && meta.is_file()
             && !self.root.conditions.filter.skips(path, false)

@@ -25,7 +25,6 @@ use super::super::database::{Database, Overlay, is_companion, is_orphan, stamp_w
 use super::super::git;
 use super::super::hash::{self, Piece, PieceHasher};
 use super::super::root::{NO_LINKS, Place, Root};
-use super::super::site::locked;
 use super::super::snapshots::Snapshots;
 use super::super::stamp::{CLOCK_STEP, age, provisional, stamp, unrounded, unsettled};
 use crate::paths;
@@ -183,7 +182,7 @@ impl Inspector<'_> {
     fn first_step<'t>(&self, target: &'t ScanTarget) -> io::Result<Step<'t>> {
         let site = self.root.site;
         let path = &*target.path;
-        if locked(&site.unfinished).displaces(path) {
+        if site.unfinished.lock().displaces(path) {
             return Ok(Step::Done(Outcome::Moving));
         }
         let row = site.tables().row(&site.id, path).map_err(io::Error::other)?;
@@ -516,7 +515,7 @@ impl Inspector<'_> {
         let origin = seen
             .kind
             .content()
-            .and_then(|content| locked(&site.vanished).origin(content, &state.meta));
+            .and_then(|content| site.vanished.lock().origin(content, &state.meta));
         let earlier = state
             .row
             .iter()

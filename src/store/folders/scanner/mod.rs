@@ -32,7 +32,7 @@ use self::privacy::Observed;
 use super::applier::foreign;
 use super::guard::{Covered, Replaced};
 use super::root::{Place, Root, is_barred};
-use super::site::{Site, locked};
+use super::site::Site;
 use super::stamp::{CHANGED, DIRECTORY, stamp};
 use crate::database::DbError;
 use crate::paths;
@@ -92,7 +92,7 @@ impl<'a> Scanner<'a> {
         paced: &'a BTreeSet<FolderPath>,
         send: &'a mut dyn FnMut(Event),
     ) -> Result<ScanReport, StopReason> {
-        let applying = locked(&site.applying);
+        let applying = site.applying.lock();
         if scope == Scope::Probe {
             site.repair_marker().map_err(|error| StopReason::Disk(error.to_string()))?;
         }
@@ -142,7 +142,7 @@ impl<'a> Scanner<'a> {
             Scope::Large(target) => scanner.survey(vec![target])?,
         }
         scanner.inspect_all(defers_large, full)?;
-        locked(&site.vanished).expire();
+        site.vanished.lock().expire();
         let unaware = full && scanner.replaced.is_none();
         if full {
             site.skipped.end_scan();
@@ -150,7 +150,7 @@ impl<'a> Scanner<'a> {
             scanner.withhold()?;
         }
         scanner.send(Vec::new())?;
-        let guard = locked(&site.guard);
+        let guard = site.guard.lock();
         // The walk has passed over the files that git's indexes have exempted since it began.
         scanner.report.rescan |= guard.is_lingering()
             || full && !guard.conditions().filter.tracked.is_subset(&first.filter.tracked);
@@ -218,7 +218,7 @@ impl<'a> Scanner<'a> {
     /// Checks what changes without a notice: mounts, and files that are written through memory maps.
     /// `max_age` is for the list of those files.
     fn survey_unnoticed(&mut self, max_age: Duration) {
-        let mounts = locked(&self.site().guard).saved.anchors.mounts_within("");
+        let mounts = self.site().guard.lock().saved.anchors.mounts_within("");
         for mount in mounts {
             if self.root.conditions.filter.skips(&mount, true) {
                 self.site().change_anchors(|anchors, _| anchors.forget_mount(&mount));
@@ -474,12 +474,12 @@ impl<'a> Scanner<'a> {
                         moved.extend(one.known.zip(content).filter(|_| !self.changed.is_empty()));
                         // A disk that was mounted again is scanned in full.
                         if let Some(was) = was.as_ref().filter(|_| full && are_missing)
-                            && !locked(&self.site().guard).saved.anchors.keeps_identity(&one.path)
+                            && !self.site().guard.lock().saved.anchors.keeps_identity(&one.path)
                         {
                             missed.add(&one.path, was);
                         }
                         if let Some(was) = was.filter(|_| !self.root.top.abilities.modes) {
-                            locked(&self.site().vanished).add(&was);
+                            self.site().vanished.lock().add(&was);
                         }
                         found.push(one);
                     }
@@ -506,7 +506,7 @@ impl<'a> Scanner<'a> {
     /// Turns replaced rules into withheld paths, if the scan has seen everything that they cover.
     fn withhold(&mut self) -> Result<(), StopReason> {
         let complete = self.report.unreadable.is_empty()
-            && !locked(&self.site().guard).saved.anchors.waits_for_mounts();
+            && !self.site().guard.lock().saved.anchors.waits_for_mounts();
         if complete {
             self.site().end_survey(self.replaced.take()).map_err(index_stop)
         } else {

@@ -12,15 +12,14 @@ use kith_text::typed::{composed, decomposed};
 
 use super::Scanner;
 use crate::database::DbError;
-use crate::folders::site::locked;
 use crate::folders::walk::{Tolerance, Walk};
 
 impl Scanner<'_> {
     pub(super) fn count_unfreed(&self, scope: &Scope) -> Result<(), DbError> {
         let site = self.site();
         let rules = {
-            let selection = &locked(&site.options).selection;
-            locked(&site.unfreed).retain(|rule, _| selection.excluded.contains(rule));
+            let selection = &site.options.lock().selection;
+            site.unfreed.lock().retain(|rule, _| selection.excluded.contains(rule));
             match scope {
                 Scope::Full { .. } => selection.excluded.clone(),
                 Scope::Paths(targets) => targets
@@ -41,7 +40,7 @@ impl Scanner<'_> {
                 .flatten()
                 .map(|form| self.files_in(form))
                 .max_by_key(|files| files.only_here);
-            locked(&site.unfreed).insert(rule, files.unwrap_or_default());
+            site.unfreed.lock().insert(rule, files.unwrap_or_default());
         }
         Ok(())
     }
@@ -49,7 +48,7 @@ impl Scanner<'_> {
     /// An exclusion of version 0.5 did, if its first synced file is gone.
     fn frees_space(&self, rule: &str) -> Result<bool, DbError> {
         let site = self.site();
-        if let Some(known) = locked(&site.options).frees_space.get(rule) {
+        if let Some(known) = site.options.lock().frees_space.get(rule) {
             return Ok(*known);
         }
         let mut first = None;

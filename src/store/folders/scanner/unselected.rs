@@ -9,7 +9,6 @@ use kith_pieces::names::{check_path, portable, real};
 
 use super::Scanner;
 use crate::folders::root::Place;
-use crate::folders::site::locked;
 use crate::folders::stamp::unrounded;
 use crate::pieces::place::split;
 
@@ -29,10 +28,8 @@ impl Scanner<'_> {
     pub(super) fn report_unselected(&self, path: &str) {
         let site = self.site();
         if !self.root.conditions.filter.selection.excludes(path)
-            || !locked(&site.options).selection.excludes(path)
-            || above(path)
-                .chain([path])
-                .any(|path| locked(&site.guard).saved.withheld.contains(path))
+            || !site.options.lock().selection.excludes(path)
+            || above(path).chain([path]).any(|path| site.guard.lock().saved.withheld.contains(path))
         {
             return;
         }

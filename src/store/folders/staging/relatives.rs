@@ -11,7 +11,7 @@ use kith_folders::event::Apply;
 use kith_os::File;
 
 use super::super::partial::Hash;
-use super::super::site::{Site, locked};
+use super::super::site::Site;
 use super::super::sources;
 use crate::pieces::place::split;
 
@@ -26,7 +26,7 @@ pub fn note_deletion(site: &Site, change: &Apply) {
         && !change.row.kind().is_live()
         && matches!(site.tables().row(&site.id, &change.path), Ok(Some(row)) if row.local_change.is_none())
     {
-        locked(&site.partials.deleted).add(content);
+        site.partials.deleted.lock().add(content);
     }
 }
 
@@ -40,7 +40,7 @@ pub fn find(site: &Site, path: &str, new: Content, list: &[Hash]) -> Option<Cont
     if new.bytes <= SMALL_BYTES {
         return None;
     }
-    let deleted = Vec::from_iter(locked(&site.partials.deleted).iter().copied());
+    let deleted = Vec::from_iter(site.partials.deleted.lock().iter().copied());
     let distance = |old: &Content| old.bytes.abs_diff(new.bytes);
     let mut similar = [deleted.clone(), listed_near(site, path, new)].concat();
     similar.retain(|old| distance(old) <= new.bytes / 2 && old.piece_bytes() == new.piece_bytes());

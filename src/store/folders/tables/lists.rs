@@ -6,7 +6,6 @@ use kith_folders::FolderId;
 
 use super::{LISTS, Source, Tables, key};
 use crate::database::{DbError, RowChange, commit};
-use crate::folders::site::locked;
 
 /// Once the waiting lists have this many bytes, they get a transaction of their own.
 const WAITING_BYTES_MAX: usize = 16 << 10;
@@ -18,7 +17,7 @@ impl Tables {
     /// The hashes of the pieces of a content.
     pub fn list(&self, id: &FolderId, hash: &[u8; 32]) -> Result<Option<Vec<u8>>, DbError> {
         let key = key(id, hash);
-        let waiting = locked(&self.lists).get(&key).cloned();
+        let waiting = self.lists.lock().get(&key).cloned();
         waiting.map_or_else(|| self.get(LISTS, &key), |list| Ok(Some(list)))
     }
 
@@ -29,7 +28,7 @@ impl Tables {
 
     /// Saves the list of a file whose row is about to be saved.
     pub fn queue_list(&self, id: &FolderId, hash: &[u8; 32], list: &[u8]) -> Result<(), DbError> {
-        let mut waiting = locked(&self.lists);
+        let mut waiting = self.lists.lock();
         waiting.insert(key(id, hash), list.to_vec());
         let is_due = waiting.values().map(Vec::len).sum::<usize>() >= WAITING_BYTES_MAX;
         drop(waiting);
@@ -53,9 +52,9 @@ impl Tables {
 
     /// The lists can be read until `write` returns. If it fails, they are rebuilt when needed.
     pub(super) fn with_waiting_lists<T>(&self, write: impl FnOnce(&WaitingLists) -> T) -> T {
-        let lists = locked(&self.lists).clone();
+        let lists = self.lists.lock().clone();
         let written = write(&lists);
-        locked(&self.lists).retain(|key, _| !lists.contains_key(key));
+        self.lists.lock().retain(|key, _| !lists.contains_key(key));
         written
     }
 
@@ -88,7 +87,7 @@ mod tests {
         tables.save(&id, Vec::new(), vec![(Item::Age, vec![0])]).unwrap();
         assert!(is_saved(1));
         tables.queue_list(&id, &[2; 32], &[7; WAITING_BYTES_MAX]).unwrap();
-        assert!(is_saved(2) && locked(&tables.lists).is_empty());
+        assert!(is_saved(2) && tables.lists.lock().is_empty());
         tables.queue_list(&id, &[3; 32], &[7; 64]).unwrap();
         tables.leave_folder(&id, 0).unwrap();
         assert_eq!(tables.list(&id, &[3; 32]).unwrap(), None);

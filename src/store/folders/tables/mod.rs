@@ -9,11 +9,12 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use kith_folders::state::FolderState;
 use kith_folders::{FolderId, FolderKey};
 use kith_mesh::NodeId;
+use parking_lot::Mutex;
 use redb::{Database, ReadableDatabase, TableDefinition, TableError};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -165,7 +166,7 @@ impl Tables {
     /// Closes the file properly, so that it opens fast the next time.
     pub fn close(&self) {
         if self.path.is_some() {
-            *self.database.lock().unwrap_or_else(PoisonError::into_inner) = None;
+            *self.database.lock() = None;
         }
     }
 
@@ -359,7 +360,7 @@ impl Tables {
     }
 
     fn opened(&self) -> Result<Arc<Database>, DbError> {
-        let mut held = self.database.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = self.database.lock();
         if let Some(database) = &*held {
             return Ok(Arc::clone(database));
         }
@@ -375,7 +376,7 @@ impl Tables {
     /// Closes a database on the disk after an error, and returns its path for the message.
     fn close_failed(&self, database: &Arc<Database>) -> &Path {
         let Some(path) = &self.path else { return Path::new("in memory") };
-        let mut held = self.database.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = self.database.lock();
         held.take_if(|current| Arc::ptr_eq(current, database));
         path
     }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::ops::ControlFlow;
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use kith_folders::FolderId;
 use kith_folders::entry::{Entry, Kind};
@@ -12,6 +12,7 @@ use kith_folders::event::RowUpdate;
 use kith_folders::history::{Fate, HistoryRecord};
 use kith_folders::index::{FolderPath, Index, Row, is_within};
 use kith_folders::status::{Action, LogEntry};
+use parking_lot::MutexGuard;
 use redb::{Database, ReadableDatabase, ReadableTable, TableError, WriteTransaction};
 
 use super::lists::WaitingLists;
@@ -76,12 +77,12 @@ fn decode_row(bytes: &[u8]) -> Option<(Row, u64)> {
 
 impl Tables {
     pub(super) fn unsaved(&self) -> MutexGuard<'_, Unsaved> {
-        self.unsaved.lock().unwrap_or_else(PoisonError::into_inner)
+        self.unsaved.lock()
     }
 
     /// Why changes cannot be saved, if they cannot.
     pub fn save_error(&self) -> Option<String> {
-        self.save_error.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.save_error.lock().clone()
     }
 
     /// Writes changes and items in one transaction, with those that earlier calls could not write. Even if this fails,
@@ -92,7 +93,7 @@ impl Tables {
         changes: Vec<Change>,
         items: Vec<(Item, Vec<u8>)>,
     ) -> Result<(), DbError> {
-        let _saving = self.saving.lock().unwrap_or_else(PoisonError::into_inner);
+        let _saving = self.saving.lock();
         let all = {
             let mut unsaved = self.unsaved();
             for change in changes {
@@ -116,8 +117,7 @@ impl Tables {
         if written.is_ok() {
             *self.unsaved() = Unsaved::default();
         }
-        *self.save_error.lock().unwrap_or_else(PoisonError::into_inner) =
-            written.as_ref().err().map(DbError::to_string);
+        *self.save_error.lock() = written.as_ref().err().map(DbError::to_string);
         written
     }
 
@@ -262,7 +262,7 @@ impl Tables {
     /// Parks all rows of a folder, or none if that fails.
     pub(super) fn park_all(&self, id: &FolderId) -> Result<(), DbError> {
         self.save(id, Vec::new(), Vec::new())?;
-        let _saving = self.saving.lock().unwrap_or_else(PoisonError::into_inner);
+        let _saving = self.saving.lock();
         self.guarded(|database| {
             let saved = database.begin_read()?;
             let transaction = database.begin_write()?;

@@ -75,13 +75,13 @@ fn a_partial_file_that_another_version_takes_over_is_not_put_in_place() {
     let armed = Arc::new(Mutex::new(None::<FolderStore>));
     let trigger = Arc::clone(&armed);
     let bench = observed(move |op| {
-        let store = locked(&trigger).take_if(|_| op == Op::Attributes);
+        let store = trigger.lock().take_if(|_| op == Op::Attributes);
         if let Some(store) = store {
             store.prepare(&KEY.id(), &[("x".into(), content(b"newer").0)]).remove(0).unwrap();
         }
     });
     bench.fetch("x", b"new");
-    *locked(&armed) = Some(bench.store.clone());
+    *armed.lock() = Some(bench.store.clone());
     assert!(bench.apply(bench.change("x", file(b"new"))).is_err());
     assert_eq!(bench.read("x"), None);
 }

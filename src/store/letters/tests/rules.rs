@@ -41,7 +41,7 @@ fn numbers_of_letters_grow_and_are_not_given_twice() {
     let numbers: Vec<u64> = all_came(&store).into_iter().map(|(seq, _)| seq).collect();
     assert_eq!(numbers, (1..=8).collect::<Vec<_>>());
     // If the file is lost while the daemon runs, the letters are lost, but no number is used twice.
-    store.0.database.write().unwrap().database = None;
+    store.0.database.write().database = None;
     std::fs::write(tmp.path().join(LETTERS_FILE), "no database").unwrap();
     assert_eq!(all_came(&store), []);
     store.commit(&[receive(1, 1)]).unwrap();

@@ -8,7 +8,7 @@ use crate::tests::ThinDisk;
 fn break_sync(download: &Download) {
     let file = std::fs::File::options().read(true).write(true).open("/dev/null").unwrap().into();
     let handle = Handle { file, dirty: AtomicBool::new(true), used: AtomicU64::new(0) };
-    download.handles.lock().unwrap().insert(0, Arc::new(handle));
+    download.handles.lock().insert(0, Arc::new(handle));
 }
 
 #[test]
@@ -29,12 +29,12 @@ fn after_a_failed_sync_nothing_since_the_last_good_one_is_believed() {
     let absent = other.read(&file.file, FilePart::Piece(3), 0, &mut [0; 10]).unwrap_err();
     assert!(matches!(absent, ReadError::Absent));
 
-    download.handles.lock().unwrap().clear();
+    download.handles.lock().clear();
     fetch(&play.store, &file, &download, 2..6);
     break_sync(&download);
     assert!(download.finish().is_err());
     assert!(!play.path("y").exists(), "what may not be on the disk is not said to be there");
-    download.handles.lock().unwrap().clear();
+    download.handles.lock().clear();
     fetch(&play.store, &file, &download, 2..6);
     assert_eq!(std::fs::read(download.finish().unwrap()).unwrap(), noise(1, 6 << 20));
 }
@@ -78,7 +78,7 @@ fn a_piece_that_was_being_written_when_a_sync_failed_is_not_believed() {
     assert!(download.take_trouble().is_some_and(|trouble| trouble.why.contains("synced")));
     assert_eq!(download.take_trouble(), None, "it is told once");
     assert!(download.known().held.is_empty());
-    assert!(download.handles.lock().unwrap().len() <= HANDLES_MAX);
+    assert!(download.handles.lock().len() <= HANDLES_MAX);
     fetch(&play.store, &file, &download, 0..file.held.len());
     download.finish().unwrap();
 }
@@ -92,18 +92,18 @@ fn whoever_reads_waits_for_no_sync() {
     let file = play.share("d");
     let (other, download) = play.download(&file, "y");
     fetch(&play.store, &file, &download, 0..file.held.len());
-    let open = download.handles.lock().unwrap().len();
+    let open = download.handles.lock().len();
     assert!((HANDLES_MAX / 2..=HANDLES_MAX).contains(&open), "the newest stay open: {open}");
     // As many files as possible are open, and a sync is running.
     for entry in 0..HANDLES_MAX {
         download.with_file(entry, true, |_| Ok(())).map_err(Failed::stored).unwrap();
-        let mut handles = download.handles.lock().unwrap();
+        let mut handles = download.handles.lock();
         if handles.len() == HANDLES_MAX {
             handles.retain(|_, handle| handle.dirty.load(Ordering::Relaxed));
         }
     }
-    let open = download.handles.lock().unwrap().len();
-    let syncing = download.syncing.lock().unwrap();
+    let open = download.handles.lock().len();
+    let syncing = download.syncing.lock();
     let (told, done) = std::sync::mpsc::channel();
     let wanted = super::super::tests::piece(&play.store, &file, 0).unwrap();
     let reader = std::thread::spawn(move || {

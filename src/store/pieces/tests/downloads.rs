@@ -306,7 +306,7 @@ fn forgetting_is_safe_beside_reads_and_writes() {
         }
         scope.spawn(|| {
             while download.store(4, &piece(shared, &kept.file, 4).unwrap()) == StoreOutcome::Good {
-                let mut state = download.state.lock().unwrap();
+                let mut state = download.state.lock();
                 state.fresh.remove(&4);
             }
         });

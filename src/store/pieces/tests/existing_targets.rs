@@ -220,7 +220,7 @@ fn a_name_that_the_disk_does_not_take_costs_no_other_file() {
     let layout = Layout::make(&part, &download.loaded.manifest, Open::MakeNew, None).unwrap();
     assert_eq!(layout.without_place(&download.loaded.manifest).0, 1);
     part.remove("b").unwrap();
-    *locked(&download.layout) = layout;
+    *download.layout.lock() = layout;
     download.skip_without_place();
     assert_eq!(complete(&play.store, &file, &download), 4, "nothing of b is fetched");
     let error = download.finish().unwrap_err();
