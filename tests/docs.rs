@@ -398,7 +398,7 @@ const NO_SERVERS: &str = "server 127.0.0.1:1 down;";
 
 #[test]
 #[ignore = "system: needs jq"]
-fn the_cluster_page_works() {
+fn system_the_cluster_page_works() {
     let mut reader = after_cluster_page();
     reader.type_in("laptop$ kith remove desk --yes");
     expect_servers(&mut reader, "server 10.0.0.3:80;");
@@ -406,7 +406,7 @@ fn the_cluster_page_works() {
 
 #[test]
 #[ignore = "system: needs jq"]
-fn the_balancer_drops_servers_that_stopped_while_it_was_off_and_can_list_itself() {
+fn system_the_balancer_drops_servers_that_stopped_while_it_was_off_and_can_list_itself() {
     let mut reader = after_cluster_page();
     reader.type_in("laptop$ kith stop\ndesk$ kith stop\nnas$ kith stop\nlaptop$ kith up");
     expect_servers(&mut reader, NO_SERVERS);
@@ -416,7 +416,7 @@ fn the_balancer_drops_servers_that_stopped_while_it_was_off_and_can_list_itself(
 
 #[test]
 #[ignore = "system: needs jq"]
-fn the_balancer_drops_servers_that_all_crash_together() {
+fn system_the_balancer_drops_servers_that_all_crash_together() {
     let mut reader = after_cluster_page();
     reader.type_in("desk$ kith stop\nnas$ kith stop");
     expect_servers(&mut reader, NO_SERVERS);

@@ -347,7 +347,7 @@ mod tests {
 
     #[test]
     #[ignore = "system: needs root, to mount a disk"]
-    fn a_disk_that_takes_no_writes_is_held_with_the_token_of_an_earlier_start() {
+    fn system_a_disk_that_takes_no_writes_is_held_with_the_token_of_an_earlier_start() {
         let Some(disk) = SmallDisk::mount("100k") else { return };
         let dir = StateDir::open(disk.0.path()).unwrap();
         let token = dir.token().unwrap();

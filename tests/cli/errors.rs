@@ -54,7 +54,7 @@ fn daemon(home: &TempDir, args: &[&str]) -> Done {
 
 #[test]
 #[ignore = "system: needs openssl"]
-fn a_key_of_an_unusual_kind_is_refused_with_the_command_that_makes_one() {
+fn system_a_key_of_an_unusual_kind_is_refused_with_the_command_that_makes_one() {
     let home = home();
     let file = key(&home, "x25519.pem", &["X25519"]);
     let done = daemon(&home, &["--key", &file]);
@@ -63,7 +63,7 @@ fn a_key_of_an_unusual_kind_is_refused_with_the_command_that_makes_one() {
 
 #[test]
 #[ignore = "system: needs openssl"]
-fn key_files_that_are_missing_or_open_to_others_are_refused() {
+fn system_key_files_that_are_missing_or_open_to_others_are_refused() {
     let home = home();
     failed(&daemon(&home, &["--key", "nothing.pem"]), 2, &["nothing.pem does not exist"]);
     let good = key(&home, "good.pem", &["ed25519"]);
@@ -77,7 +77,7 @@ fn key_files_that_are_missing_or_open_to_others_are_refused() {
 
 #[test]
 #[ignore = "system: needs openssl"]
-fn a_certificate_of_another_key_is_refused() {
+fn system_a_certificate_of_another_key_is_refused() {
     let home = home();
     let (ours, other) = (key(&home, "a.pem", &["ed25519"]), key(&home, "b.pem", &["ed25519"]));
     let cert = home.path().join("b.crt").to_string_lossy().into_owned();
@@ -467,7 +467,7 @@ impl Drop for Tmpfs {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_full_disk_is_told_at_the_start_and_survived_while_running() {
+fn system_a_full_disk_is_told_at_the_start_and_survived_while_running() {
     let home = home();
     let Some(disk) = Tmpfs::mount(home.path().join("disk"), "8m") else {
         return skipped("only root can mount a small disk");

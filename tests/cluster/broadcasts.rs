@@ -80,7 +80,7 @@ fn forget_resting_connection(machine: &Machine, node: &Node) {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn data_reveals_a_resting_connection_that_a_firewall_has_forgotten() {
+fn system_data_reveals_a_resting_connection_that_a_firewall_has_forgotten() {
     if !Machine::allowed() {
         return;
     }
@@ -97,7 +97,7 @@ fn data_reveals_a_resting_connection_that_a_firewall_has_forgotten() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_saved_file_reveals_a_forgotten_connection_and_goes_by_a_new_one() {
+fn system_a_saved_file_reveals_a_forgotten_connection_and_goes_by_a_new_one() {
     if !Machine::allowed() {
         return;
     }

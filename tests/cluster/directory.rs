@@ -58,7 +58,7 @@ const NO_DISCOVERY: &str = "network.discovery.mdns=false";
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_newcomer_lists_a_member_that_is_off_and_connects_to_it_without_the_inviter() {
+fn system_a_newcomer_lists_a_member_that_is_off_and_connects_to_it_without_the_inviter() {
     let Some(lan) = lan_of(3) else { return };
     let setup = |n, label| machine(&lan, n, label).set(NO_DISCOVERY);
     let laptop = found(setup(0, "laptop"));
@@ -87,7 +87,7 @@ fn a_newcomer_lists_a_member_that_is_off_and_connects_to_it_without_the_inviter(
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn members_with_new_addresses_find_each_other_and_a_stranger_learns_no_id() {
+fn system_members_with_new_addresses_find_each_other_and_a_stranger_learns_no_id() {
     let Some(lan) = lan_of(3) else { return };
     // A connection between link-local IPv6 addresses would outlast the change.
     lan.hosts
@@ -118,7 +118,7 @@ fn members_with_new_addresses_find_each_other_and_a_stranger_learns_no_id() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_removed_device_keeps_its_name_in_old_conversations() {
+fn system_a_removed_device_keeps_its_name_in_old_conversations() {
     let Some(lan) = lan_of(2) else { return };
     let laptop = found(machine(&lan, 0, "laptop").set("pieces.holding_bytes_max=0"));
     let desk = join(machine(&lan, 1, "desk").set("pieces.holding_bytes_max=0"), &laptop);
@@ -144,7 +144,7 @@ fn a_removed_device_keeps_its_name_in_old_conversations() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_host_name_is_advertised_in_invitations_and_cards() {
+fn system_a_host_name_is_advertised_in_invitations_and_cards() {
     let Some(lan) = lan_of(2) else { return };
     let advertise = "network.controller.listen.advertise=localhost:8123";
     let laptop = found(machine(&lan, 0, "laptop").set(advertise).set(NO_DISCOVERY));

@@ -59,7 +59,7 @@ fn a_temporary_node_returns_under_its_name_but_not_to_its_grants() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn commands_outlast_a_silently_broken_connection() {
+fn system_commands_outlast_a_silently_broken_connection() {
     if !Machine::allowed() {
         return;
     }

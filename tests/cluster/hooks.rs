@@ -104,7 +104,7 @@ fn the_only_peer_is_reported_down_and_up_to_hooks_and_to_events() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_laptop_that_loses_its_network_blames_nobody_else() {
+fn system_a_laptop_that_loses_its_network_blames_nobody_else() {
     if !Machine::allowed() {
         return;
     }

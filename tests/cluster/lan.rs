@@ -68,7 +68,7 @@ pub fn wait_for_link(one: &Node, other: &Node) {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn those_of_one_network_find_each_other_without_any_address_and_nobody_else_is_dialled() {
+fn system_those_of_one_network_find_each_other_without_any_address_and_nobody_else_is_dialled() {
     let Some(mut lan) = Lan::new() else { return };
     let one = lan.node("one").start();
     let stranger = lan.node("stranger").set("network.name=office").start();
@@ -105,7 +105,7 @@ fn those_of_one_network_find_each_other_without_any_address_and_nobody_else_is_d
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn an_interface_that_comes_later_is_used_and_a_reload_switches_it_on_and_off() {
+fn system_an_interface_that_comes_later_is_used_and_a_reload_switches_it_on_and_off() {
     let Some(mut lan) = Lan::new() else { return };
     let late = lan.machine();
     let one = lan.on(late, "one").set("network.discovery.mdns=true").start();
@@ -192,7 +192,7 @@ fn shout(host: &Machine, home: &Path, messages: &[Vec<u8>]) {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn what_strangers_shout_on_the_local_network_harms_nobody() {
+fn system_what_strangers_shout_on_the_local_network_harms_nobody() {
     let Some(mut lan) = Lan::new() else { return };
     let mut one = lan.node("one").start();
     wait_until("the announcement", || one.stderr().contains("mDNS: announced"));

@@ -302,7 +302,7 @@ fn mistakes_are_reported_before_a_url_is_printed() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn the_link_uses_a_private_address_and_never_a_public_one() {
+fn system_the_link_uses_a_private_address_and_never_a_public_one() {
     if !Machine::allowed() {
         return;
     }

@@ -24,7 +24,7 @@ fn client(state: &Path, more: &[&str]) -> Command {
 
 #[test]
 #[ignore = "system: needs python3"]
-fn the_example_client_shows_sends_and_follows() {
+fn system_the_example_client_shows_sends_and_follows() {
     if Command::new("python3").arg("--version").output().is_err() {
         return skipped("python3 is not here, in which the example client is written");
     }

@@ -331,7 +331,7 @@ fn there_is_no_default_location() {
 
 #[test]
 #[ignore = "system: needs curl"]
-fn a_release_is_downloaded_from_a_url() {
+fn system_a_release_is_downloaded_from_a_url() {
     let machine = Machine::new();
     let url = machine.serve();
     machine.refuses(&[&format!("{url}missing")], "cannot get http://");
@@ -340,7 +340,7 @@ fn a_release_is_downloaded_from_a_url() {
 
 #[test]
 #[ignore = "system: needs busybox"]
-fn busybox_is_enough() {
+fn system_busybox_is_enough() {
     let Some(machine) = Machine::with_only_busybox() else { return };
     // BusyBox's shell may prefer its own `id` to any on the path.
     let dir = ["--dir", "my home/.local/bin"];

@@ -34,7 +34,7 @@ fn reads(program: &str, args: &[&str], file: &Path) -> Option<Done> {
 
 #[test]
 #[ignore = "system: needs zsh and fish"]
-fn completions_are_good_shell() {
+fn system_completions_are_good_shell() {
     let home = home();
     for (shell, flag, always) in [("bash", "-n", true), ("zsh", "-n", false), ("fish", "-n", false)]
     {
@@ -72,7 +72,7 @@ fn bash_completes_a_verb() {
 
 #[test]
 #[ignore = "system: needs man"]
-fn the_manual_page_is_read_without_a_word() {
+fn system_the_manual_page_is_read_without_a_word() {
     let home = home();
     let page = home.path().join("kith.1");
     fs::write(&page, kith(&home, &["man"]).stdout).expect("ours");

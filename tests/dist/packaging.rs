@@ -81,7 +81,7 @@ fn the_unit_is_one() {
 
 #[test]
 #[ignore = "system: needs systemd-analyze"]
-fn systemd_takes_the_unit_and_finds_it_well_walled() {
+fn system_systemd_takes_the_unit_and_finds_it_well_walled() {
     let home = home();
     let file = home.path().join("kith.service");
     // The program is not installed on the machine that verifies the unit.
@@ -101,7 +101,7 @@ fn systemd_takes_the_unit_and_finds_it_well_walled() {
 /// A user's systemd has no privileges, so directives that need some would prevent the start.
 #[test]
 #[ignore = "system: needs systemd-analyze"]
-fn a_users_unit_is_taken_by_a_users_systemd() {
+fn system_a_users_unit_is_taken_by_a_users_systemd() {
     for (key, expected) in [
         ("Type", "notify"),
         ("ExecStart", "/usr/bin/kith -p home"),
@@ -253,7 +253,7 @@ fn the_port_is_the_same_everywhere() {
 
 #[test]
 #[ignore = "system: needs python3 with yaml"]
-fn the_examples_are_yaml() {
+fn system_the_examples_are_yaml() {
     let files = ["dist/container/compose.yaml", "dist/kubernetes/kith.yaml"];
     let parse =
         "import sys, yaml\nfor f in sys.argv[1:]:\n    assert all(yaml.safe_load_all(open(f)))";

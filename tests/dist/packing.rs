@@ -72,7 +72,7 @@ fn the_installer_accepts_the_archive_and_it_is_reproducible() {
 
 #[test]
 #[ignore = "system: needs zip"]
-fn the_zip_archive_is_reproducible() {
+fn system_the_zip_archive_is_reproducible() {
     let Some(dir) = workspace("zip") else { return };
     pack_twice(&dir, "kith-windows.zip", "pack_archive \"$out\" kith.exe licenses");
     bash(&dir, "unzip -q kith-windows.zip && cmp kith.exe kith-windows/kith.exe");
@@ -81,7 +81,7 @@ fn the_zip_archive_is_reproducible() {
 
 #[test]
 #[ignore = "system: needs dpkg-deb"]
-fn the_debian_package_has_its_files_and_is_reproducible() {
+fn system_the_debian_package_has_its_files_and_is_reproducible() {
     let Some(dir) = workspace("dpkg-deb") else { return };
     let pack = "pack_debian \"$out\" kith \"$KITH\" armhf 'libc6 (>= 2.17)' licenses";
     pack_twice(&dir, "kith.deb", pack);
@@ -132,7 +132,7 @@ fn the_debian_package_has_its_files_and_is_reproducible() {
 
 #[test]
 #[ignore = "system: needs dpkg-deb"]
-fn the_package_of_a_static_binary_needs_no_library() {
+fn system_the_package_of_a_static_binary_needs_no_library() {
     let Some(dir) = workspace("dpkg-deb") else { return };
     bash(&dir, "pack_debian \"$PWD/kith.deb\" kith \"$KITH\" arm64 ''");
     assert_eq!(bash(&dir, "dpkg-deb --field kith.deb Depends"), "adduser\n");

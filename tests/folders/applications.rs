@@ -67,7 +67,7 @@ pub fn rows(machine: &Machine, path: &str) -> usize {
 
 #[test]
 #[ignore = "system: needs python3"]
-fn an_open_database_arrives_as_one_sound_file_with_every_committed_row() {
+fn system_an_open_database_arrives_as_one_sound_file_with_every_committed_row() {
     let [desk, nas] = sharing(["desk", "nas"]);
     for mode in ["wal", "delete", "persist"] {
         let mut program = Program::create(&desk, mode, mode);
@@ -93,7 +93,7 @@ fn an_open_database_arrives_as_one_sound_file_with_every_committed_row() {
 
 #[test]
 #[ignore = "system: needs python3"]
-fn a_database_waits_for_its_program_and_two_writers_give_two_whole_databases() {
+fn system_a_database_waits_for_its_program_and_two_writers_give_two_whole_databases() {
     let [desk, nas] = sharing(["desk", "nas"]);
     drop(Program::create(&desk, "a.db", "wal"));
     sync(&[&desk, &nas]);
@@ -113,7 +113,7 @@ fn a_database_waits_for_its_program_and_two_writers_give_two_whole_databases() {
 
 #[test]
 #[ignore = "system: needs python3"]
-fn the_log_of_a_crashed_program_is_published_and_never_applied_to_another_version() {
+fn system_the_log_of_a_crashed_program_is_published_and_never_applied_to_another_version() {
     let [mut desk, nas] = sharing(["desk", "nas"]);
     let mut program = Program::create(&desk, "a.db", "wal");
     program.run(INSERT);
@@ -167,7 +167,7 @@ fn a_file_that_changes_faster_than_it_can_be_sent_arrives() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn damage_is_repaired_from_a_member_but_an_edit_that_keeps_its_date_is_published() {
+fn system_damage_is_repaired_from_a_member_but_an_edit_that_keeps_its_date_is_published() {
     let [mut desk, nas] = running(["desk", "nas"]);
     let Some(disk) = Disk::ext4(&desk.at("notes")) else { return };
     desk.sh("rmdir notes/lost+found; printf 'a sound photo' >notes/photo; printf old >notes/tag");
@@ -216,7 +216,7 @@ fn a_member_that_ignores_a_file_is_not_known_to_have_everything() {
 
 #[test]
 #[ignore = "system: needs python3"]
-fn a_corrupt_database_does_not_replace_a_sound_one() {
+fn system_a_corrupt_database_does_not_replace_a_sound_one() {
     let [desk, nas] = sharing(["desk", "nas"]);
     let mut program = Program::create(&desk, "a.db", "delete");
     program.run(INSERT);
@@ -267,7 +267,7 @@ for n in range(24):
 
 #[test]
 #[ignore = "system: needs python3"]
-fn the_check_of_databases_agrees_with_sqlite() {
+fn system_the_check_of_databases_agrees_with_sqlite() {
     let dir = tempfile::tempdir().unwrap();
     let made =
         Done::of(Command::new("python3").args(["-c", SHAPES]).current_dir(&dir).output().unwrap());
@@ -283,7 +283,7 @@ fn the_check_of_databases_agrees_with_sqlite() {
 
 #[test]
 #[ignore = "system: needs python3"]
-fn only_its_author_deletes_a_companion_that_was_synced() {
+fn system_only_its_author_deletes_a_companion_that_was_synced() {
     for author in 0..2 {
         let machines = sharing(["desk", "nas"]);
         let [desk, nas] = &machines;

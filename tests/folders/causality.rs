@@ -137,7 +137,7 @@ fn a_file_that_is_moved_back_while_the_folder_is_left_is_not_deleted() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_stick_that_is_plugged_in_again_does_not_resurrect_files_deleted_meanwhile() {
+fn system_a_stick_that_is_plugged_in_again_does_not_resurrect_files_deleted_meanwhile() {
     let [desk, mut lap] = running(["desk", "lap"]);
     let Some(stick) = Disk::stick(&lap.at("notes")) else { return };
     desk.fill("music", 8);
@@ -225,7 +225,7 @@ fn an_offline_edit_survives_two_renames_of_its_directory() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_rename_that_only_changes_case_reaches_offline_members_on_any_disk() {
+fn system_a_rename_that_only_changes_case_reaches_offline_members_on_any_disk() {
     let [desk, mut nas, mut lap] = running(["desk", "nas", "lap"]);
     let Some(_stick) = Disk::stick(&lap.at("notes")) else { return };
     desk.fill("taxes", 3);
@@ -242,7 +242,8 @@ fn a_rename_that_only_changes_case_reaches_offline_members_on_any_disk() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn files_of_one_size_and_date_keep_their_contents_when_they_are_renamed_on_a_replugged_stick() {
+fn system_files_of_one_size_and_date_keep_their_contents_when_they_are_renamed_on_a_replugged_stick()
+ {
     let [mut lap, desk] = running(["lap", "desk"]);
     let Some(stick) = Disk::stick(&lap.at("notes")) else { return };
     for number in 1..=6 {
@@ -270,7 +271,7 @@ fn files_of_one_size_and_date_keep_their_contents_when_they_are_renamed_on_a_rep
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_writer_that_crashes_before_its_index_is_saved_causes_no_conflict() {
+fn system_a_writer_that_crashes_before_its_index_is_saved_causes_no_conflict() {
     let [mut desk, nas] = running(["desk", "nas"]);
     let Some(disk) = Disk::ext4(&desk.at("notes")) else { return };
     desk.write("draft", "1");

@@ -15,7 +15,7 @@ const FILL: &str = "create table f as select randomblob(12000000)";
 
 #[test]
 #[ignore = "system: needs python3"]
-fn a_crashed_transaction_is_left_out_and_does_not_block_the_next_version() {
+fn system_a_crashed_transaction_is_left_out_and_does_not_block_the_next_version() {
     let [desk, nas] = sharing(["desk", "nas"]);
     for synchronous in ["full", "off"] {
         desk.folder(&["pause", "notes"]);
@@ -40,7 +40,7 @@ fn a_crashed_transaction_is_left_out_and_does_not_block_the_next_version() {
 
 #[test]
 #[ignore = "system: needs python3"]
-fn a_database_that_never_rests_is_copied_and_a_program_without_a_timeout_never_fails() {
+fn system_a_database_that_never_rests_is_copied_and_a_program_without_a_timeout_never_fails() {
     for mode in ["delete", "wal"] {
         let [desk, nas] = running(["desk", "nas"]);
         desk.sh("mkdir notes");
@@ -74,7 +74,7 @@ fn a_database_that_never_rests_is_copied_and_a_program_without_a_timeout_never_f
 
 #[test]
 #[ignore = "system: needs python3"]
-fn a_paced_database_is_named_and_is_sent_after_its_program_has_ended() {
+fn system_a_paced_database_is_named_and_is_sent_after_its_program_has_ended() {
     let [desk, nas] = sharing(["desk", "nas"]);
     let mut program = Program::create(&desk, "a.db", "delete");
     program.run(FILL);
@@ -98,7 +98,7 @@ fn a_paced_database_is_named_and_is_sent_after_its_program_has_ended() {
 
 #[test]
 #[ignore = "system: needs python3"]
-fn a_rename_waits_for_the_program_and_takes_its_commits_along_even_if_its_author_is_off() {
+fn system_a_rename_waits_for_the_program_and_takes_its_commits_along_even_if_its_author_is_off() {
     for (mode, rename, new) in [("wal", "old new", "new/a.db"), ("delete", "old/a.db b.db", "b.db")]
     {
         let [mut desk, nas] = sharing(["desk", "nas"]);
@@ -123,7 +123,7 @@ fn a_rename_waits_for_the_program_and_takes_its_commits_along_even_if_its_author
 
 #[test]
 #[ignore = "system: needs python3"]
-fn commits_end_up_under_the_last_name_if_a_waiting_rename_is_undone_or_continued() {
+fn system_commits_end_up_under_the_last_name_if_a_waiting_rename_is_undone_or_continued() {
     for last in ["old", "third"] {
         let [desk, nas] = sharing(["desk", "nas"]);
         desk.sh("mkdir notes/old");
@@ -164,7 +164,7 @@ fn an_open_file_follows_a_rename_and_its_undoing() {
 
 #[test]
 #[ignore = "system: needs sqlcipher"]
-fn the_companions_of_an_encrypted_database_stay_on_their_device() {
+fn system_the_companions_of_an_encrypted_database_stay_on_their_device() {
     const KEY: &str = "pragma key='test'; pragma kdf_iter=10;";
     let [desk, nas] = sharing(["desk", "nas"]);
     for mode in ["wal", "persist"] {
@@ -188,7 +188,7 @@ fn the_companions_of_an_encrypted_database_stay_on_their_device() {
 
 #[test]
 #[ignore = "system: needs python3"]
-fn a_commit_never_follows_the_rename_of_an_identical_database() {
+fn system_a_commit_never_follows_the_rename_of_an_identical_database() {
     let [desk, nas] = sharing(["desk", "nas"]);
     drop(Program::create(&desk, "a.db", "delete"));
     desk.sh("cp -p notes/a.db notes/b.db");
@@ -205,7 +205,7 @@ fn a_commit_never_follows_the_rename_of_an_identical_database() {
 
 #[test]
 #[ignore = "system: needs python3"]
-fn a_log_that_a_rename_has_left_behind_is_reported() {
+fn system_a_log_that_a_rename_has_left_behind_is_reported() {
     let [desk, nas] = sharing(["desk", "nas"]);
     let mut program = Program::create(&desk, "a.db", "wal");
     program.run(INSERT);
@@ -221,7 +221,7 @@ fn a_log_that_a_rename_has_left_behind_is_reported() {
 
 #[test]
 #[ignore = "system: needs python3"]
-fn the_journal_that_a_pause_leaves_goes_when_the_program_closes_its_database() {
+fn system_the_journal_that_a_pause_leaves_goes_when_the_program_closes_its_database() {
     let [desk, nas] = sharing(["desk", "nas"]);
     for mode in ["wal", "delete"] {
         let program = Program::create(&desk, mode, mode);
@@ -237,7 +237,7 @@ fn the_journal_that_a_pause_leaves_goes_when_the_program_closes_its_database() {
 
 #[test]
 #[ignore = "system: needs python3 and curl"]
-fn the_download_of_an_open_database_has_its_rows_and_follows_http() {
+fn system_the_download_of_an_open_database_has_its_rows_and_follows_http() {
     let [desk, nas] = sharing(["desk", "nas"]);
     let mut program = Program::create(&desk, "db", "wal");
     program.run(INSERT);

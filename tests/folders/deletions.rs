@@ -114,7 +114,7 @@ fn a_root_that_is_removed_file_by_file_deletes_nothing_and_can_be_downloaded_aga
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_removal_of_the_root_that_takes_long_in_ignored_files_deletes_nothing() {
+fn system_a_removal_of_the_root_that_takes_long_in_ignored_files_deletes_nothing() {
     let [desk, nas] = running(["desk", "nas"]);
     let Some(_disk) = Disk::in_memory(&nas.at("disk"), 64) else { return };
     nas.sh("mkdir -p disk/notes/build; rm -rf notes; ln -s disk/notes notes");
@@ -193,7 +193,7 @@ fn state_that_is_restored_without_the_files_deletes_nothing() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn files_on_a_missing_submount_stay_while_other_deletions_propagate() {
+fn system_files_on_a_missing_submount_stay_while_other_deletions_propagate() {
     let [desk, mut nas] = running(["desk", "nas"]);
     let Some(disk) = Disk::bound(&nas.path("media/card"), &nas.at("card")) else { return };
     nas.fill("media/card", 3);
@@ -217,7 +217,7 @@ fn files_on_a_missing_submount_stay_while_other_deletions_propagate() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_disk_that_is_mounted_over_a_directory_deletes_nothing_that_it_hides() {
+fn system_a_disk_that_is_mounted_over_a_directory_deletes_nothing_that_it_hides() {
     let (desk, nas, files) = with_files();
     let Some(_disk) = Disk::in_memory(&nas.path("photos"), 16) else { return };
     nas.folder(&["rescan", "notes"]);

@@ -70,7 +70,7 @@ fn the_state_before_a_mass_rewrite_outlasts_the_cap_and_later_rewrites() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn old_versions_make_room_on_a_small_disk_and_protected_ones_ask_for_a_purge() {
+fn system_old_versions_make_room_on_a_small_disk_and_protected_ones_ask_for_a_purge() {
     let [desk, nas] = running(["desk", "nas"]);
     let Some(disk) = Disk::in_memory(&nas.at("notes"), 20) else { return };
     share(&[&desk, &nas]);
@@ -93,7 +93,7 @@ fn old_versions_make_room_on_a_small_disk_and_protected_ones_ask_for_a_purge() {
 
 #[test]
 #[ignore = "system: needs faketime"]
-fn a_clock_that_is_years_ahead_expires_nothing() {
+fn system_a_clock_that_is_years_ahead_expires_nothing() {
     let asked =
         Command::new("faketime").args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"]).output();
     let Ok(library) = asked.map(Done::of) else { return skipped("faketime is missing") };

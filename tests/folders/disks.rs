@@ -29,7 +29,7 @@ fn holds(path: &Path, text: &str) -> bool {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_full_disk_and_a_write_protected_one_keep_waiting_only_what_they_must() {
+fn system_a_full_disk_and_a_write_protected_one_keep_waiting_only_what_they_must() {
     let nodes = linked(&["desk", "nas"]);
     let Some(disk) = Disk::in_memory(&nodes[1].home.path().join("disk"), 4) else { return };
     let (here, there) = (notes(&nodes[0]), share(&nodes, &disk));
@@ -57,7 +57,7 @@ fn a_full_disk_and_a_write_protected_one_keep_waiting_only_what_they_must() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_stick_takes_what_it_can_and_may_be_unplugged() {
+fn system_a_stick_takes_what_it_can_and_may_be_unplugged() {
     let nodes = linked(&["desk", "lap"]);
     let Some(disk) = Disk::stick(&nodes[1].home.path().join("disk")) else { return };
     let (here, there) = (notes(&nodes[0]), share(&nodes, &disk));

@@ -181,7 +181,7 @@ fn a_file_that_cannot_be_read_does_not_hold_back_its_bundle() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn versions_and_copies_share_disk_blocks_where_the_file_system_can() {
+fn system_versions_and_copies_share_disk_blocks_where_the_file_system_can() {
     let [desk, nas] = running(["desk", "nas"]);
     let Some(disk) = Disk::xfs(&nas.at("notes")) else { return };
     let old = noise(1, 8 * MIB);

@@ -51,7 +51,7 @@ fn merge_advice(machine: &Machine) -> String {
 
 #[test]
 #[ignore = "system: needs git"]
-fn reading_a_repository_changes_nothing_on_another_device() {
+fn system_reading_a_repository_changes_nothing_on_another_device() {
     for setup in ["", "--object-format=sha256", "; git config feature.manyFiles true"] {
         let [desk, mut lap] = repository(setup);
         let before = desk.files();
@@ -73,7 +73,7 @@ fn reading_a_repository_changes_nothing_on_another_device() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn no_rule_of_git_applies_to_its_own_files() {
+fn system_no_rule_of_git_applies_to_its_own_files() {
     let [desk, lap] = repository(r"; printf '*.idx\nrelease/\n.*\n' >.gitignore");
     git(&desk, "git branch release/1; git gc -q");
     sync(&[&desk, &lap]);
@@ -85,7 +85,7 @@ fn no_rule_of_git_applies_to_its_own_files() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn commits_on_two_devices_stay_reachable_and_the_advice_merges_them() {
+fn system_commits_on_two_devices_stay_reachable_and_the_advice_merges_them() {
     for [on_desk, on_lap] in [["", ""], ["git gc -q", ""], ["git gc -q", "git gc -q"]] {
         let [desk, mut lap] = repository("");
         lap.stop();
@@ -114,7 +114,7 @@ fn commits_on_two_devices_stay_reachable_and_the_advice_merges_them() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn the_advice_merges_the_right_branch_whichever_is_checked_out() {
+fn system_the_advice_merges_the_right_branch_whichever_is_checked_out() {
     // The later commit keeps the name of the branch.
     for (leaves, first) in [([true, true], 0), ([true, false], 0), ([true, false], 1)] {
         let mut machines = repository("; seq 9 >shared; git add shared; git commit -qm shared");
@@ -145,7 +145,7 @@ fn the_advice_merges_the_right_branch_whichever_is_checked_out() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_checkout_of_older_rules_publishes_nothing_until_the_user_says_so() {
+fn system_a_checkout_of_older_rules_publishes_nothing_until_the_user_says_so() {
     for rules in [".gitignore", ".kithignore"] {
         let [desk, lap] = repository(&format!(
             "; echo '*.o' >{rules}; git add .; save old
@@ -162,7 +162,7 @@ fn a_checkout_of_older_rules_publishes_nothing_until_the_user_says_so() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_lock_of_git_is_respected_and_one_that_kith_has_left_is_removed() {
+fn system_a_lock_of_git_is_respected_and_one_that_kith_has_left_is_removed() {
     let [desk, lap] = repository("");
     lap.write("code/.git/index.lock", "");
     git(&desk, "save second");
@@ -174,7 +174,7 @@ fn a_lock_of_git_is_respected_and_one_that_kith_has_left_is_removed() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn gc_deletes_no_object_that_work_on_another_device_needs() {
+fn system_gc_deletes_no_object_that_work_on_another_device_needs() {
     for (work, name) in [
         ("git merge old", "main"),
         ("git tag kept old", "kept"),
@@ -199,7 +199,7 @@ fn gc_deletes_no_object_that_work_on_another_device_needs() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn nor_does_it_if_the_commit_came_through_a_third_device_before_the_gc() {
+fn system_nor_does_it_if_the_commit_came_through_a_third_device_before_the_gc() {
     let [mut desk, mut lap, nas] = running(["desk", "lap", "nas"]);
     git(&desk, "git init -qb main --template=; save root; git switch -qc old; save old");
     git(&desk, "git switch -q main");
@@ -230,7 +230,7 @@ fn nor_does_it_if_the_commit_came_through_a_third_device_before_the_gc() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn gc_frees_space_on_all_devices_once_it_has_seen_their_commits() {
+fn system_gc_frees_space_on_all_devices_once_it_has_seen_their_commits() {
     let [desk, lap] = repository("");
     git(&lap, "save second; echo unwanted | git hash-object -w --stdin");
     sync(&[&lap, &desk]);
@@ -241,7 +241,7 @@ fn gc_frees_space_on_all_devices_once_it_has_seen_their_commits() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn the_user_is_told_if_a_commit_meets_staged_changes() {
+fn system_the_user_is_told_if_a_commit_meets_staged_changes() {
     let [desk, mut lap] = repository("");
     lap.stop();
     git(&desk, "save second");
@@ -252,7 +252,7 @@ fn the_user_is_told_if_a_commit_meets_staged_changes() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn an_exception_applies_in_a_new_directory_but_uncovers_nothing_in_an_old_one() {
+fn system_an_exception_applies_in_a_new_directory_but_uncovers_nothing_in_an_old_one() {
     let [desk, lap] = repository(
         "; echo '*.log' >.gitignore; mkdir new old; echo '!*.log' >new/.gitignore
          echo text | tee new/a.log old/a.log old/b",
@@ -264,7 +264,7 @@ fn an_exception_applies_in_a_new_directory_but_uncovers_nothing_in_an_old_one() 
 
 #[test]
 #[ignore = "system: needs git"]
-fn the_user_is_told_if_two_devices_switch_to_different_branches() {
+fn system_the_user_is_told_if_two_devices_switch_to_different_branches() {
     let [desk, mut lap] = repository("");
     lap.stop();
     git(&desk, "git switch -qc one");
@@ -280,7 +280,7 @@ fn the_user_is_told_if_two_devices_switch_to_different_branches() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn the_advice_saves_all_stashes_of_two_devices() {
+fn system_the_advice_saves_all_stashes_of_two_devices() {
     // The later file keeps its name, and the other is named after its date. So the copies of the
     // reference and its log get different names in the second case, and different sides in the third.
     for (stashes, log_ages) in [("1 2", [0, 0]), ("1 2", [60, 30]), ("1", [30, 60])] {
@@ -325,7 +325,7 @@ fn the_advice_saves_all_stashes_of_two_devices() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn the_user_is_told_if_a_stash_meets_a_rename() {
+fn system_the_user_is_told_if_a_stash_meets_a_rename() {
     let [desk, mut lap] = repository("; echo text >.git/description");
     lap.stop();
     desk.sh("mv notes/code notes/moved");
@@ -336,7 +336,7 @@ fn the_user_is_told_if_a_stash_meets_a_rename() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn the_user_is_told_if_a_commit_meets_a_rename_and_the_advice_saves_it() {
+fn system_the_user_is_told_if_a_commit_meets_a_rename_and_the_advice_saves_it() {
     let [desk, mut lap] = repository("; echo text >.git/description");
     lap.stop();
     desk.sh("mv notes/code notes/moved");

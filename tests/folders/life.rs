@@ -350,30 +350,30 @@ fn people_live(disk: Option<&str>) {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn after_a_week_of_life_and_accidents_all_invariants_hold() {
+fn system_after_a_week_of_life_and_accidents_all_invariants_hold() {
     people_live(None);
 }
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn the_invariants_hold_with_a_disk_like_fat() {
+fn system_the_invariants_hold_with_a_disk_like_fat() {
     people_live(Some("fat"));
 }
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn the_invariants_hold_with_a_disk_like_ntfs() {
+fn system_the_invariants_hold_with_a_disk_like_ntfs() {
     people_live(Some("ntfs"));
 }
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn the_invariants_hold_with_a_disk_like_smb() {
+fn system_the_invariants_hold_with_a_disk_like_smb() {
     people_live(Some("smb"));
 }
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn the_invariants_hold_with_a_disk_like_apfs() {
+fn system_the_invariants_hold_with_a_disk_like_apfs() {
     people_live(Some("apfs"));
 }

@@ -144,7 +144,7 @@ fn members_with_different_rules_become_up_to_date() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_submount_takes_new_changed_moved_and_deleted_files_and_keeps_their_history() {
+fn system_a_submount_takes_new_changed_moved_and_deleted_files_and_keeps_their_history() {
     let [desk, nas] = running(["desk", "nas"]);
     let Some(_disk) = Disk::in_memory(&nas.path("sub"), 16) else { return };
     desk.fill("sub", 3);
@@ -161,7 +161,7 @@ fn a_submount_takes_new_changed_moved_and_deleted_files_and_keeps_their_history(
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_disk_that_refuses_timestamps_takes_files_and_changes_no_date_elsewhere() {
+fn system_a_disk_that_refuses_timestamps_takes_files_and_changes_no_date_elsewhere() {
     let [mut desk, mut nas] = stopped(["desk", "nas"]);
     let Some(_disk) = Disk::network(&nas.at("notes"), &nas.at("server")) else { return };
     nas.drop_privileges();

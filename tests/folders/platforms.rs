@@ -95,7 +95,7 @@ fn the_self_test_passes_inside_a_folder_and_leaves_the_real_node_alone() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn the_self_test_passes_on_exfat_and_folder_add_names_the_same_limits() {
+fn system_the_self_test_passes_on_exfat_and_folder_add_names_the_same_limits() {
     let [mut desk] = stopped(["desk"]);
     let Some(stick) = Disk::stick(&desk.at("stick")) else { return };
     let (code, warnings) = self_test(&stick.path, &[], "warning");
@@ -128,7 +128,7 @@ fn the_self_test_names_the_guarantee_that_is_broken() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn the_self_test_names_the_file_system_and_does_not_blame_a_full_one() {
+fn system_the_self_test_names_the_file_system_and_does_not_blame_a_full_one() {
     let home = TempDir::new().unwrap();
     let Some(disk) = Disk::in_memory(&home.path().join("disk"), 12) else { return };
     let (code, passed) = self_test(&disk.path, &[], "ok");

@@ -145,7 +145,7 @@ fn a_member_that_deletes_the_rules_gets_no_file_that_they_ignored_here() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn replaced_rules_follow_a_renamed_directory_on_a_disk_without_creation_times() {
+fn system_replaced_rules_follow_a_renamed_directory_on_a_disk_without_creation_times() {
     let [mut desk, mut guest] = stopped(["desk", "guest"]);
     let Some(_disk) = Disk::stick(&desk.at("notes")) else { return };
     // The unreadable rules keep every scan from being complete, so nothing is withheld before the rename.
@@ -168,7 +168,7 @@ fn replaced_rules_follow_a_renamed_directory_on_a_disk_without_creation_times() 
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_private_path_that_is_itself_renamed_stays_private_on_a_disk_without_creation_times() {
+fn system_a_private_path_that_is_itself_renamed_stays_private_on_a_disk_without_creation_times() {
     let [mut desk, mut guest] = stopped(["desk", "guest"]);
     let Some(disk) = Disk::stick(&desk.at("notes")) else { return };
     let private = ["key", "a/env", "b/env", "diary", "taxes", "draft"];
@@ -206,7 +206,7 @@ fn a_private_path_that_is_itself_renamed_stays_private_on_a_disk_without_creatio
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_rename_that_only_changes_the_case_publishes_nothing_on_a_disk_that_ignores_it() {
+fn system_a_rename_that_only_changes_the_case_publishes_nothing_on_a_disk_that_ignores_it() {
     let [mut desk, mut guest] = stopped(["desk", "guest"]);
     let Some(_disk) = Disk::stick(&desk.at("notes")) else { return };
     desk.start();
@@ -233,7 +233,7 @@ fn a_rename_that_only_changes_the_case_publishes_nothing_on_a_disk_that_ignores_
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn public_copies_of_private_files_stay_synced_when_their_parent_is_renamed_on_a_stick() {
+fn system_public_copies_of_private_files_stay_synced_when_their_parent_is_renamed_on_a_stick() {
     let [desk, guest] = running(["desk", "guest"]);
     let Some(_disk) = Disk::stick(&desk.at("notes")) else { return };
     share(&[&desk, &guest]);
@@ -296,7 +296,7 @@ fn permissions_do_not_widen_when_files_and_directories_are_replaced() {
 
 #[test]
 #[ignore = "system: needs root"]
-fn setgid_and_default_acls_grant_reading_and_no_more_under_the_umask_of_the_system_unit() {
+fn system_setgid_and_default_acls_grant_reading_and_no_more_under_the_umask_of_the_system_unit() {
     if !rustix::process::geteuid().is_root() {
         return skipped("only root can give a directory to any group");
     }
@@ -340,7 +340,7 @@ fn neither_syncing_nor_restoring_follows_a_link_out_of_the_folder() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_folder_goes_on_after_a_cleaner_has_removed_its_own_directory() {
+fn system_a_folder_goes_on_after_a_cleaner_has_removed_its_own_directory() {
     let [desk, nas] = running(["desk", "nas"]);
     // The folder waits while any files are being removed from its disk.
     let Some(_disk) = Disk::in_memory(&desk.at("disk"), 16) else { return };

@@ -316,7 +316,7 @@ fn state_from_before_a_free_deletes_nothing() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_folder_that_does_not_fit_is_announced_reported_whole_and_freed() {
+fn system_a_folder_that_does_not_fit_is_announced_reported_whole_and_freed() {
     let [nas, lap] = running(["nas", "lap"]);
     let Some(_disk) = Disk::in_memory(&lap.path(""), 20) else { return };
     (0..40).for_each(|n| nas.write(&format!("{}/{n}", n % 2), noise(n + 1, 1 << 20)));
@@ -338,7 +338,7 @@ fn a_folder_that_does_not_fit_is_announced_reported_whole_and_freed() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_members_own_directory_is_not_freed_through_a_mount_whoever_else_has_a_copy() {
+fn system_a_members_own_directory_is_not_freed_through_a_mount_whoever_else_has_a_copy() {
     let [mut nas, desk, lap] = sharing(["nas", "desk", "lap"]);
     ["bound", "shared"].iter().for_each(|dir| nas.fill(dir, 3));
     let all = converge(&[&nas, &desk, &lap]);
@@ -375,7 +375,7 @@ fn a_free_that_a_crash_has_interrupted_is_finished_by_the_next() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn damage_that_a_free_finds_is_reported_on_both_sides_and_repaired_by_an_include() {
+fn system_damage_that_a_free_finds_is_reported_on_both_sides_and_repaired_by_an_include() {
     let [mut nas, lap] = running(["nas", "lap"]);
     let Some(disk) = Disk::ext4(&nas.at("notes")) else { return };
     nas.sh("rmdir notes/lost+found; printf 'a sound photo' >notes/photo");

@@ -26,7 +26,7 @@ fn metric(machine: &Machine, name: &str) -> f64 {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn writes_through_a_memory_map_that_leave_the_timestamp_alone_are_found() {
+fn system_writes_through_a_memory_map_that_leave_the_timestamp_alone_are_found() {
     let [desk, nas] = running(["desk", "nas"]);
     // On tmpfs, only the first write to a mapped page sets the timestamp.
     let Some(_disk) = Disk::in_memory(&desk.at("notes"), 16) else { return };
@@ -66,7 +66,7 @@ fn a_change_through_one_hard_link_arrives_under_every_name() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn saves_of_equal_length_within_one_tick_of_a_coarse_clock_all_arrive() {
+fn system_saves_of_equal_length_within_one_tick_of_a_coarse_clock_all_arrive() {
     let [desk, nas] = running(["desk", "nas"]);
     let Some(_disk) = Disk::coarse(&desk.at("notes")) else { return };
     share(&[&desk, &nas]);
@@ -97,7 +97,7 @@ fn a_change_in_a_directory_that_has_just_arrived_is_found() {
 
 #[test]
 #[ignore = "system: needs a user namespace"]
-fn folders_are_polled_and_say_so_on_a_network_disk_and_beyond_the_watch_limit() {
+fn system_folders_are_polled_and_say_so_on_a_network_disk_and_beyond_the_watch_limit() {
     const LIMITED: &str = "echo 4 >/proc/sys/user/max_inotify_watches && exec \"$@\"";
     let within = vec!["unshare", "-Ur", "sh", "-c", LIMITED, "sh"];
     if !Command::new(within[0]).args(&within[1..]).arg("true").status().is_ok_and(|s| s.success()) {

@@ -134,7 +134,7 @@ impl Lab {
 
 #[test]
 #[ignore = "system: needs root, for mounts and network namespaces"]
-fn each_condition_shows_in_every_output_on_both_devices_and_ends_with_its_cause() {
+fn system_each_condition_shows_in_every_output_on_both_devices_and_ends_with_its_cause() {
     if !Machine::allowed() {
         return;
     }

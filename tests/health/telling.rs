@@ -193,7 +193,7 @@ fn push_server(port: u16) -> Receiver<String> {
 
 #[test]
 #[ignore = "system: needs curl"]
-fn the_hooks_of_the_manual_reach_a_mailbox_and_after_an_outage_a_phone() {
+fn system_the_hooks_of_the_manual_reach_a_mailbox_and_after_an_outage_a_phone() {
     let mut nas = Device::called("nas", None);
     let mut clock = Clock::new(nas.home.path());
     let port = free_port();

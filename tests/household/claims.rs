@@ -64,7 +64,7 @@ fn disk(house: &House, who: Who, folder: &str) -> BTreeMap<String, String> {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn after_a_lid_closes_on_a_slow_line_no_command_claims_more_than_the_disks_have() {
+fn system_after_a_lid_closes_on_a_slow_line_no_command_claims_more_than_the_disks_have() {
     let Some(network) = Network::new() else { return };
     let dir = tempfile::tempdir().expect("a directory");
     let checks = Some("claims,replica".into());

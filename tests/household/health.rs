@@ -49,7 +49,7 @@ fn expect(house: &mut House, problems: &[&str], in_all: usize) {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_healthy_month_raises_no_problem_and_every_fault_is_reported() {
+fn system_a_healthy_month_raises_no_problem_and_every_fault_is_reported() {
     let Some(network) = Network::new() else { return };
     let dir = tempfile::tempdir().expect("a directory");
     let house = &mut House::new(network, dir.path(), env!("CARGO_BIN_EXE_kith").into(), None);

@@ -74,7 +74,7 @@ fn passes(seed: u64, steps: u64) -> bool {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn for_months_members_connect_and_everything_arrives_once_a_path_exists() {
+fn system_for_months_members_connect_and_everything_arrives_once_a_path_exists() {
     let seeds = setting("SEEDS").unwrap_or_else(|| "1".into());
     let (first, last) = seeds.split_once('-').unwrap_or((&seeds, &seeds));
     let seeds = number(first)..=number(last);

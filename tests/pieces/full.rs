@@ -36,7 +36,7 @@ impl Drop for Small {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_disk_that_fills_up_half_way_is_said_and_waited_for() {
+fn system_a_disk_that_fills_up_half_way_is_said_and_waited_for() {
     let nodes =
         cluster(&["alice", "bob"], |_, setup| setup.set("pieces.upload_bytes_per_second=8388608"));
     let Some(small) = Small::mount(nodes[1].home.path().join("small"), 200) else { return };
@@ -69,7 +69,7 @@ fn a_disk_that_fills_up_half_way_is_said_and_waited_for() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_full_state_directory_is_one_problem() {
+fn system_a_full_state_directory_is_one_problem() {
     let home = Arc::new(tempfile::TempDir::new().expect("a directory"));
     let Some(small) = Small::mount(home.path().join("state"), 16) else { return };
     let alice = node("alice").at(home.clone()).start();
@@ -90,7 +90,7 @@ fn a_full_state_directory_is_one_problem() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn what_does_not_fit_is_said_before_anything_is_fetched() {
+fn system_what_does_not_fit_is_said_before_anything_is_fetched() {
     let nodes = cluster(&["alice", "bob"], |_, setup| setup);
     let Some(small) = Small::mount(nodes[1].home.path().join("small"), 8) else { return };
     let (path, _) = file(&nodes[0], "film", 16 * MIB);
@@ -106,7 +106,7 @@ fn what_does_not_fit_is_said_before_anything_is_fetched() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_download_that_finds_no_room_after_a_restart_goes_on_by_itself_once_there_is_some() {
+fn system_a_download_that_finds_no_room_after_a_restart_goes_on_by_itself_once_there_is_some() {
     let slow = |setup: crate::common::Setup| setup.set("pieces.upload_bytes_per_second=16777216");
     let mut nodes = cluster(&["alice", "bob"], |_, setup| slow(setup));
     let Some(small) = Small::mount(nodes[1].home.path().join("small"), 200) else { return };

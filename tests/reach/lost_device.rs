@@ -180,12 +180,12 @@ fn lose_a_machine(is_first_admin: bool) {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn one_command_removes_a_lost_member_everywhere() {
+fn system_one_command_removes_a_lost_member_everywhere() {
     lose_a_machine(false);
 }
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn the_recovery_code_removes_the_first_admin_everywhere() {
+fn system_the_recovery_code_removes_the_first_admin_everywhere() {
     lose_a_machine(true);
 }

@@ -218,7 +218,7 @@ fn table(done: &[Exchange]) -> String {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn members_at_any_two_places_exchange_data_and_keep_ssh_and_a_folder_through_an_outage() {
+fn system_members_at_any_two_places_exchange_data_and_keep_ssh_and_a_folder_through_an_outage() {
     let Some(mut internet) = Internet::new().filter(|_| ssh::installed()) else { return };
     let open = internet.host(Place::Open);
     internet.add_ipv6(&open);

@@ -24,7 +24,8 @@ fn relayed(node: &Node) -> Vec<String> {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn ten_members_share_a_folder_through_one_relay_without_locking_out_ssh() -> Result<(), String> {
+fn system_ten_members_share_a_folder_through_one_relay_without_locking_out_ssh()
+-> Result<(), String> {
     let Some(mut internet) = Internet::new().filter(|_| ssh::installed()) else { return Ok(()) };
     let open = internet.host(Place::Open);
     let mut relay = open.machine.node("relay").set("carry.links_max=16").start();
@@ -90,7 +91,7 @@ fn ten_members_share_a_folder_through_one_relay_without_locking_out_ssh() -> Res
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_query_crosses_two_nats_with_and_without_a_relayed_connection() {
+fn system_a_query_crosses_two_nats_with_and_without_a_relayed_connection() {
     let Some(mut internet) = Internet::new() else { return };
     let open = internet.host(Place::Open);
     let relay = open.machine.node("relay").start();
@@ -110,7 +111,7 @@ fn a_query_crosses_two_nats_with_and_without_a_relayed_connection() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_folder_is_listed_read_and_freed_through_a_relay() -> Result<(), String> {
+fn system_a_folder_is_listed_read_and_freed_through_a_relay() -> Result<(), String> {
     let Some(mut internet) = Internet::new() else { return Ok(()) };
     let open = internet.host(Place::Open);
     let relay = open.machine.node("relay").start();

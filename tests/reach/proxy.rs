@@ -141,7 +141,7 @@ fn assert_no_credentials(node: &Node) {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn public_addresses_are_dialled_through_the_proxy_and_local_ones_directly() {
+fn system_public_addresses_are_dialled_through_the_proxy_and_local_ones_directly() {
     let Some(mut internet) = Internet::new() else { return };
     let outside = internet.host(Place::Open);
     for scheme in ["http", "socks5"] {
@@ -175,7 +175,7 @@ fn public_addresses_are_dialled_through_the_proxy_and_local_ones_directly() {
 /// Syncthing silently connected directly when its proxy was down (syncthing/syncthing#3006).
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_proxy_that_fails_is_named_and_not_bypassed() {
+fn system_a_proxy_that_fails_is_named_and_not_bypassed() {
     let Some(mut internet) = Internet::new() else { return };
     let outside = internet.host(Place::Open);
     let server = outside.machine.node("server").start();
@@ -200,7 +200,7 @@ fn a_proxy_that_fails_is_named_and_not_bypassed() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn doctor_suggests_the_setting_if_a_proxy_variable_is_set() {
+fn system_doctor_suggests_the_setting_if_a_proxy_variable_is_set() {
     let home = tempfile::tempdir().expect("a directory");
     let url = format!("http://{USER}:{PASSWORD}@proxy.invalid:3128");
     let done = program(home.path()).env("https_proxy", url).arg("doctor").output().expect("starts");

@@ -37,7 +37,7 @@ fn links_survive_restarts(server_at: &Machine, client_at: &Machine, addr: &str) 
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_port_that_was_forwarded_by_hand() {
+fn system_a_port_that_was_forwarded_by_hand() {
     let Some(mut internet) = Internet::new() else { return };
     let server = internet.host(Place::Home);
     let client = internet.host(Place::Home);
@@ -49,7 +49,7 @@ fn a_port_that_was_forwarded_by_hand() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_link_local_address_on_one_of_several_interfaces() {
+fn system_a_link_local_address_on_one_of_several_interfaces() {
     if !Machine::allowed() {
         return;
     }

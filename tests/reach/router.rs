@@ -37,7 +37,7 @@ fn announces(node: &Node, id: &str, addr: &str) -> bool {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_port_is_opened_by_any_protocol_announced_and_closed_at_the_end() {
+fn system_a_port_is_opened_by_any_protocol_announced_and_closed_at_the_end() {
     let Some(mut internet) = Internet::new() else { return };
     let outside = internet.host(Place::Open);
     let meeting = outside.machine.node("meeting").start();
@@ -95,7 +95,7 @@ fn a_port_is_opened_by_any_protocol_announced_and_closed_at_the_end() {
 /// The node's own port is taken, and the router keeps each port open until it is closed.
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_port_that_a_crash_left_open_is_used_again_and_closed_at_the_end() {
+fn system_a_port_that_a_crash_left_open_is_used_again_and_closed_at_the_end() {
     let Some(mut internet) = Internet::new() else { return };
     let outside = internet.host(Place::Open);
     let meeting = outside.machine.node("meeting").start();
@@ -120,7 +120,7 @@ fn a_port_that_a_crash_left_open_is_used_again_and_closed_at_the_end() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_router_that_does_not_help_is_named_with_its_reason() {
+fn system_a_router_that_does_not_help_is_named_with_its_reason() {
     let Some(mut internet) = Internet::new() else { return };
     let outside = internet.host(Place::Open);
     let meeting = outside.machine.node("meeting").start();
@@ -158,7 +158,7 @@ fn a_router_that_does_not_help_is_named_with_its_reason() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_router_that_restarts_with_another_address_is_asked_again() {
+fn system_a_router_that_restarts_with_another_address_is_asked_again() {
     let Some(mut internet) = Internet::new() else { return };
     let outside = internet.host(Place::Open);
     let quick = |setup: Setup| setup.set("network.controller.peers.heartbeat_period=0.2");
@@ -188,7 +188,7 @@ fn a_router_that_restarts_with_another_address_is_asked_again() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn nodes_of_one_machine_never_speak_to_its_router_and_a_reload_switches_it_on_and_off() {
+fn system_nodes_of_one_machine_never_speak_to_its_router_and_a_reload_switches_it_on_and_off() {
     let Some(mut internet) = Internet::new() else { return };
     let (host, gateway) = home(&mut internet, Speaks::Pcp);
     let config = tempfile::tempdir().expect("a directory");
@@ -241,7 +241,7 @@ fn renew(node: &Node, gateway: &Gateway) -> Value {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn two_homes_start_a_network_and_the_invitation_outlives_restarts() {
+fn system_two_homes_start_a_network_and_the_invitation_outlives_restarts() {
     let Some(mut internet) = Internet::new() else { return };
     let (host, gateway) = home(&mut internet, Speaks::Upnp);
     // Another host has the port, so the external port is random and must be remembered.
@@ -270,7 +270,7 @@ fn two_homes_start_a_network_and_the_invitation_outlives_restarts() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn invite_and_join_both_report_that_private_addresses_lead_nowhere() {
+fn system_invite_and_join_both_report_that_private_addresses_lead_nowhere() {
     let Some(mut internet) = Internet::new() else { return };
     let (host, _gateway) = home(&mut internet, Speaks::Nothing);
     let first = host.machine.node("first").start();
@@ -285,7 +285,7 @@ fn invite_and_join_both_report_that_private_addresses_lead_nowhere() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_port_outlives_an_unanswered_renewal_and_is_closed_at_the_end() {
+fn system_a_port_outlives_an_unanswered_renewal_and_is_closed_at_the_end() {
     let Some(mut internet) = Internet::new() else { return };
     let (host, gateway) = home(&mut internet, Speaks::Pcp);
     let mut node = host.machine.node("home").start();
@@ -303,7 +303,7 @@ fn a_port_outlives_an_unanswered_renewal_and_is_closed_at_the_end() {
 /// with the wrong internal port (tailscale/tailscale#18348).
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_router_that_adds_no_port_twice_keeps_one_mapping_with_a_fresh_lease() {
+fn system_a_router_that_adds_no_port_twice_keeps_one_mapping_with_a_fresh_lease() {
     let Some(mut internet) = Internet::new() else { return };
     let (host, gateway) = home(&mut internet, Speaks::UpnpStrict);
     let node = host.machine.node("home").start();
@@ -320,7 +320,7 @@ fn a_router_that_adds_no_port_twice_keeps_one_mapping_with_a_fresh_lease() {
 /// Tailscale leaked a permanent mapping whenever it could not get the external address (tailscale/tailscale#20781).
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_router_that_is_offline_is_asked_for_no_port_until_it_is_back() {
+fn system_a_router_that_is_offline_is_asked_for_no_port_until_it_is_back() {
     let Some(mut internet) = Internet::new() else { return };
     let (host, gateway) = home(&mut internet, Speaks::UpnpForever);
     gateway.state().public = Ipv4Addr::UNSPECIFIED;

@@ -118,7 +118,7 @@ impl Session {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn kith_ssh_keeps_the_options_the_configuration_and_the_exit_status_of_ssh() {
+fn system_kith_ssh_keeps_the_options_the_configuration_and_the_exit_status_of_ssh() {
     if !Machine::allowed() || !installed() {
         return;
     }

@@ -188,7 +188,7 @@ fn a_listener_that_fails_listens_again() {
 /// Discovery would reach the machines around this one, so the test runs in a network namespace of its own.
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_discovery_that_fails_looks_again_and_one_that_is_of_no_use_never_begins() {
+fn system_a_discovery_that_fails_looks_again_and_one_that_is_of_no_use_never_begins() {
     const INSIDE: &str = "KITH_TEST_ALONE";
     if std::env::var_os(INSIDE).is_none() {
         let apart = |program: &std::path::Path| {

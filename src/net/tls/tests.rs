@@ -274,7 +274,7 @@ fn tls12_is_refused_before_a_certificate_is_shown() {
 
 #[test]
 #[ignore = "system: needs openssl"]
-fn what_openssl_thinks_of_us() {
+fn system_what_openssl_thinks_of_us() {
     // Uses openssl as a second implementation, so that the result does not depend on rustls alone.
     let dir = tempfile::tempdir().unwrap();
     let (key, cert) = (dir.path().join("key.pem"), dir.path().join("cert.pem"));

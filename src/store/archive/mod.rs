@@ -292,7 +292,7 @@ mod tests {
 
     #[test]
     #[ignore = "system: needs unzip"]
-    fn what_is_unzipped_is_what_was_there() {
+    fn system_what_is_unzipped_is_what_was_there() {
         let dir = tempfile::tempdir().unwrap();
         let root = dir.path().join("Größe");
         fs::create_dir_all(root.join("leer")).unwrap();
@@ -399,7 +399,7 @@ mod tests {
 
     #[test]
     #[ignore = "system: needs unzip"]
-    fn more_files_than_the_old_format_counts_are_listed() {
+    fn system_more_files_than_the_old_format_counts_are_listed() {
         let dir = tempfile::tempdir().unwrap();
         let member = |n: u32| {
             let name = format!("d/{n}/").into_bytes();

@@ -214,7 +214,7 @@ fn a_loss_is_told_until_the_file_that_was_set_aside_is_gone() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_disk_that_is_mounted_read_only_is_read_and_saved_to_later() {
+fn system_a_disk_that_is_mounted_read_only_is_read_and_saved_to_later() {
     let Some(disk) = SmallDisk::mount("3m") else { return };
     let dir = StateDir::open(disk.0.path()).unwrap();
     saved(&dir, &sample(3));
@@ -287,7 +287,7 @@ fn a_directory_in_the_way_is_an_error_that_names_it() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_full_disk_is_named_and_what_was_saved_stays() {
+fn system_a_full_disk_is_named_and_what_was_saved_stays() {
     let Some(disk) = SmallDisk::mount("3m") else { return };
     let dir = StateDir::open(disk.0.path()).unwrap();
     let (mut db, ..) = BookDb::open(&dir).unwrap();

@@ -85,7 +85,7 @@ fn a_key_that_others_can_read_is_refused_with_the_command_that_helps() {
 
 #[test]
 #[ignore = "system: needs openssl and ssh-keygen"]
-fn every_encoding_of_a_key_is_the_same_node() {
+fn system_every_encoding_of_a_key_is_the_same_node() {
     let tmp = tempfile::tempdir().unwrap();
     let script = "umask 077
         ssh-keygen -N '' -f rsa.ssh -t rsa -b 2048
@@ -196,7 +196,7 @@ fn debug_does_not_show_the_key() {
 
 #[test]
 #[ignore = "system: needs openssl"]
-fn the_commands_in_the_messages_work() {
+fn system_the_commands_in_the_messages_work() {
     let tmp = tempfile::tempdir().unwrap();
     let script = "openssl genpkey -algorithm ed25519 -out key.pem && \
                   openssl req -x509 -key key.pem -out cert.pem -days 3650 -subj /CN=kith && \

@@ -102,7 +102,7 @@ fn a_hook_script_with_other_line_ends_is_refused_with_that_reason() {
 
 #[test]
 #[ignore = "system: needs openssl"]
-fn a_short_rsa_key_still_works_and_is_reported() {
+fn system_a_short_rsa_key_still_works_and_is_reported() {
     let desk = Home::new("desk");
     desk.paste("umask 077; openssl genrsa -out key.pem 512");
     desk.up(&["-s", "network.key=~/key.pem"]);

@@ -32,7 +32,7 @@ fn the_hints_of_folders_work_for_any_name() {
 
 #[test]
 #[ignore = "system: needs ssh"]
-fn ssh_reaches_a_device_of_any_name_and_through_an_alias_or_a_jump() {
+fn system_ssh_reaches_a_device_of_any_name_and_through_an_alias_or_a_jump() {
     let desk = Home::first("desk");
     let nas = desk.add("nas");
     let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

@@ -115,7 +115,7 @@ fn past_the_limit_both_sides_say_that_a_file_waits_and_its_loss_is_reported() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_full_disk_holds_nothing_and_loses_nothing() {
+fn system_a_full_disk_holds_nothing_and_loses_nothing() {
     let laptop = Home::first("laptop");
     let desk = laptop.add("desk");
     let Some(_holding) = Small::mount(desk.path(HOLDING), 4) else { return };

@@ -36,13 +36,13 @@ impl Drop for ControlGroup {
 
 #[test]
 #[ignore = "system: needs root and systemd"]
-fn the_user_service_survives_a_reboot_an_upgrade_and_a_failed_start() {
+fn system_the_user_service_survives_a_reboot_an_upgrade_and_a_failed_start() {
     run("service.sh");
 }
 
 #[test]
 #[ignore = "system: needs root and systemd"]
-fn the_server_guides_work_with_the_debian_package() {
+fn system_the_server_guides_work_with_the_debian_package() {
     run("server.sh");
 }
 

@@ -68,7 +68,7 @@ fn up_with_an_invitation_returns_once_connected_and_can_be_repeated() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_port_that_is_in_use_at_setup_is_replaced_for_good() {
+fn system_a_port_that_is_in_use_at_setup_is_replaced_for_good() {
     if !Machine::allowed() {
         return;
     }

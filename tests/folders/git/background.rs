@@ -37,7 +37,7 @@ fn add_origin(machine: &Machine) -> String {
 
 #[test]
 #[ignore = "system: needs git"]
-fn packing_is_neither_undone_nor_published() {
+fn system_packing_is_neither_undone_nor_published() {
     let [mut desk, lap] = repository("; save root; git branch a/b; git tag -am one v1");
     let before = lap.files();
     git(&desk, "git pack-refs --all");
@@ -63,7 +63,7 @@ fn packing_is_neither_undone_nor_published() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn maintenance_on_a_device_that_is_behind_revives_nothing() {
+fn system_maintenance_on_a_device_that_is_behind_revives_nothing() {
     let [desk, mut lap] =
         repository("; save root; git branch done; git tag rc; echo a >root; git stash -q");
     lap.stop();
@@ -81,7 +81,7 @@ fn maintenance_on_a_device_that_is_behind_revives_nothing() {
 /// Version 0.5 would let a new date bring back the log of a stash that it has just dropped.
 #[test]
 #[ignore = "system: needs git"]
-fn a_log_that_gc_rewrites_unchanged_is_not_published() {
+fn system_a_log_that_gc_rewrites_unchanged_is_not_published() {
     const DATES: &str = "find .git/logs -type f | sort | xargs stat -c '%n %y'";
     let [mut desk, mut lap] = repository("; save root; echo a >root; git stash -q");
     let before = git(&lap, DATES);
@@ -103,7 +103,7 @@ fn a_log_that_gc_rewrites_unchanged_is_not_published() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn fetches_and_the_same_pull_on_two_devices_are_no_conflict() {
+fn system_fetches_and_the_same_pull_on_two_devices_are_no_conflict() {
     let [desk, mut lap] = repository("");
     let origin = add_origin(&desk);
     sync(&[&desk, &lap]);
@@ -119,7 +119,7 @@ fn fetches_and_the_same_pull_on_two_devices_are_no_conflict() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_repack_frees_space_although_it_has_missed_a_commit() {
+fn system_a_repack_frees_space_although_it_has_missed_a_commit() {
     let [desk, mut lap] = repository("");
     lap.stop();
     git(&desk, "git repack -qd");
@@ -131,7 +131,7 @@ fn a_repack_frees_space_although_it_has_missed_a_commit() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn two_devices_that_keep_different_packs_do_not_lose_both() {
+fn system_two_devices_that_keep_different_packs_do_not_lose_both() {
     let [desk, mut lap] = repository("");
     git(
         &desk,
@@ -148,7 +148,7 @@ fn two_devices_that_keep_different_packs_do_not_lose_both() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_linked_work_tree_outlasts_pruning_and_a_rename_on_another_device() {
+fn system_a_linked_work_tree_outlasts_pruning_and_a_rename_on_another_device() {
     let [desk, lap] = repository("; echo text >.git/description");
     git(
         &desk,
@@ -168,7 +168,7 @@ fn a_linked_work_tree_outlasts_pruning_and_a_rename_on_another_device() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_packed_repository_is_renamed_freed_and_deleted_whole() {
+fn system_a_packed_repository_is_renamed_freed_and_deleted_whole() {
     let [desk, lap] = repository("; save root; git tag v1; git gc -q");
     let expected = git(&desk, REFERENCES);
     let pack = "git pack-refs --all; git commit-graph write --reachable; git fetch -q .";
@@ -190,7 +190,7 @@ fn a_packed_repository_is_renamed_freed_and_deleted_whole() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_bare_repository_keeps_its_locks_and_gets_advice_that_fits() {
+fn system_a_bare_repository_keeps_its_locks_and_gets_advice_that_fits() {
     let [desk, mut lap] = running(["desk", "lap"]);
     git(
         &desk,
@@ -226,7 +226,7 @@ fn a_bare_repository_keeps_its_locks_and_gets_advice_that_fits() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_conflict_between_packed_references_can_be_resolved() {
+fn system_a_conflict_between_packed_references_can_be_resolved() {
     let [desk, mut lap] = repository("; save second");
     lap.stop();
     git(&desk, "git tag release HEAD~");

@@ -9,7 +9,7 @@ const RULES: &str = r"; mkdir ide; save ide/tasks; save ide/other; save a.log; s
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_tracked_file_is_synced_until_it_is_untracked() {
+fn system_a_tracked_file_is_synced_until_it_is_untracked() {
     for format in [
         "",
         "; git config index.version 4",
@@ -36,7 +36,7 @@ fn a_tracked_file_is_synced_until_it_is_untracked() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn tracked_files_arrive_without_a_further_scan() {
+fn system_tracked_files_arrive_without_a_further_scan() {
     let [mut desk, lap] = running(["desk", "lap"]);
     git(&desk, &format!("git init -q{RULES}; echo edit >a.log"));
     desk.add(&["--gitignore"]);
@@ -50,7 +50,7 @@ fn tracked_files_arrive_without_a_further_scan() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_repository_that_fills_an_empty_directory_brings_its_uncommitted_edits() {
+fn system_a_repository_that_fills_an_empty_directory_brings_its_uncommitted_edits() {
     let [mut desk, lap] = repository("; mkdir ../empty");
     desk.stop();
     git(&desk, &format!("cd ../empty; git init -q{RULES}; echo edit >a.log"));
@@ -60,7 +60,7 @@ fn a_repository_that_fills_an_empty_directory_brings_its_uncommitted_edits() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_restart_does_not_forget_which_files_were_tracked() {
+fn system_a_restart_does_not_forget_which_files_were_tracked() {
     for rule in ["", "echo '*.tmp' >>.gitignore"] {
         let [mut desk, lap] = repository(RULES);
         git(&desk, "git rm -q --cached a.log; rm b.log");
@@ -77,7 +77,7 @@ fn a_restart_does_not_forget_which_files_were_tracked() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn an_edit_travels_if_a_rule_above_the_repository_was_added_while_kith_was_off() {
+fn system_an_edit_travels_if_a_rule_above_the_repository_was_added_while_kith_was_off() {
     let [mut desk, lap] = repository("");
     desk.stop();
     git(&desk, "echo first >../.gitignore; echo edit >first");
@@ -87,7 +87,7 @@ fn an_edit_travels_if_a_rule_above_the_repository_was_added_while_kith_was_off()
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_repository_that_was_ignored_for_a_while_is_not_new() {
+fn system_a_repository_that_was_ignored_for_a_while_is_not_new() {
     let [desk, lap] = repository(RULES);
     git(&lap, "echo secret >.env");
     git(&desk, "echo sample >.env; git add -f .env");
@@ -104,7 +104,7 @@ fn a_repository_that_was_ignored_for_a_while_is_not_new() {
 
 #[test]
 #[ignore = "system: needs root and git"]
-fn an_edit_travels_after_the_disk_of_a_repository_was_away() {
+fn system_an_edit_travels_after_the_disk_of_a_repository_was_away() {
     let [mut desk, lap] = running(["desk", "lap"]);
     let Some(disk) = Disk::bound(&desk.path("code"), &desk.at("card")) else { return };
     git(&desk, &format!("git init -q{RULES}"));
@@ -126,7 +126,7 @@ fn an_edit_travels_after_the_disk_of_a_repository_was_away() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_tracked_file_is_synced_once_kithignore_stops_naming_it() {
+fn system_a_tracked_file_is_synced_once_kithignore_stops_naming_it() {
     let [desk, lap] = repository(&format!("{RULES}; echo b.log >.kithignore"));
     git(&desk, "echo other >.kithignore");
     lap.until_has("code/b.log", "b.log\n");
@@ -134,7 +134,7 @@ fn a_tracked_file_is_synced_once_kithignore_stops_naming_it() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn an_excluded_repository_may_have_a_damaged_index() {
+fn system_an_excluded_repository_may_have_a_damaged_index() {
     let [desk, _lap] = repository("");
     git(&desk, "echo junk >.git/index");
     desk.until("it says so", |status| mentions(&status["notices"], "index is damaged"));
@@ -144,7 +144,7 @@ fn an_excluded_repository_may_have_a_damaged_index() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_new_rule_leaves_a_tracked_file_synced_but_an_exclusion_does_not() {
+fn system_a_new_rule_leaves_a_tracked_file_synced_but_an_exclusion_does_not() {
     let [desk, lap] = repository("; save second");
     lap.folder(&["exclude", "notes/code/second"]);
     git(&desk, r"printf 'first\nsecond\n' >.gitignore; echo edit | tee first second");
@@ -154,7 +154,7 @@ fn a_new_rule_leaves_a_tracked_file_synced_but_an_exclusion_does_not() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn tracking_a_file_elsewhere_does_not_publish_this_devices_own() {
+fn system_tracking_a_file_elsewhere_does_not_publish_this_devices_own() {
     let [desk, mut lap] = repository(RULES);
     // The two files differ only in their content, as when one script has made both.
     let write = |text| format!("echo {text} >.env; touch -d @1700000000.25 .env");
@@ -173,7 +173,7 @@ fn tracking_a_file_elsewhere_does_not_publish_this_devices_own() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn tracking_a_path_elsewhere_does_not_publish_this_devices_clone_there() {
+fn system_tracking_a_path_elsewhere_does_not_publish_this_devices_clone_there() {
     let submodule = "(git init -q ../../library; cd ../../library; save other)
         git -c protocol.file.allow=always submodule -q add -f file://$PWD/../../library ide/library";
     for track in ["mkdir ide/library; echo text >ide/library/a; git add -f ide/library", submodule]
@@ -195,7 +195,7 @@ fn tracking_a_path_elsewhere_does_not_publish_this_devices_clone_there() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_submodule_in_an_ignored_directory_is_synced() {
+fn system_a_submodule_in_an_ignored_directory_is_synced() {
     let [desk, lap] = repository(&format!(
         "{RULES}; (git init -q ../../library; cd ../../library; save one)
          git -c protocol.file.allow=always submodule -q add -f file://$PWD/../../library ide/library"
@@ -208,7 +208,7 @@ fn a_submodule_in_an_ignored_directory_is_synced() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn an_index_that_was_never_synced_publishes_no_secret_after_a_restart() {
+fn system_an_index_that_was_never_synced_publishes_no_secret_after_a_restart() {
     // Either kith ignores the repository, or a loss of power has erased the row of a received index.
     for before in ["echo .git >.kithignore", "rm .git/index"] {
         let [mut desk] = running(["desk"]);
@@ -225,7 +225,7 @@ fn an_index_that_was_never_synced_publishes_no_secret_after_a_restart() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn no_tracked_file_is_published_while_the_index_is_unreadable() {
+fn system_no_tracked_file_is_published_while_the_index_is_unreadable() {
     for restarts in [false, true] {
         let [mut desk, lap] = repository(RULES);
         if restarts {
@@ -251,7 +251,7 @@ fn no_tracked_file_is_published_while_the_index_is_unreadable() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn an_unreadable_file_stays_private_when_it_is_tracked_elsewhere() {
+fn system_an_unreadable_file_stays_private_when_it_is_tracked_elsewhere() {
     let [desk, mut lap] = repository(RULES);
     lap.stop();
     lap.drop_privileges();
@@ -263,7 +263,7 @@ fn an_unreadable_file_stays_private_when_it_is_tracked_elsewhere() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_submodule_has_its_own_tracked_files_and_its_index_is_only_refreshed() {
+fn system_a_submodule_has_its_own_tracked_files_and_its_index_is_only_refreshed() {
     let [desk, lap] = repository(&format!(
         "; (git init -q ../../library; cd ../../library{RULES}; git add .; save last)
          git -c protocol.file.allow=always submodule -q add file://$PWD/../../library src/hooks"
@@ -277,7 +277,7 @@ fn a_submodule_has_its_own_tracked_files_and_its_index_is_only_refreshed() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn a_reset_publishes_no_secret_but_an_added_file_may_have_other_line_endings() {
+fn system_a_reset_publishes_no_secret_but_an_added_file_may_have_other_line_endings() {
     let [desk, lap] = repository(&format!("; save .env; git rm -q .env{RULES}"));
     git(
         &desk,

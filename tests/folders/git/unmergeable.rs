@@ -39,7 +39,7 @@ fn split_and_mend([desk, mut lap]: [Machine; 2], files: &str) {
 
 #[test]
 #[ignore = "system: needs git"]
-fn with_an_unknown_extension_each_side_keeps_its_own_until_one_gives_way() {
+fn system_with_an_unknown_extension_each_side_keeps_its_own_until_one_gives_way() {
     split_and_mend(
         repository("; git config extensions.future true"),
         "index; git update-ref -d refs/heads/main",
@@ -48,7 +48,7 @@ fn with_an_unknown_extension_each_side_keeps_its_own_until_one_gives_way() {
 
 #[test]
 #[ignore = "system: needs git"]
-fn the_same_holds_for_reftable() {
+fn system_the_same_holds_for_reftable() {
     let help = std::process::Command::new("git").args(["init", "-h"]).output().unwrap();
     if !String::from_utf8_lossy(&help.stdout).contains("ref-format") {
         return eprintln!("SKIPPED the reftable format needs git 2.45");

@@ -195,14 +195,14 @@ fn take_turn() -> MutexGuard<'static, ()> {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn real_programs_lose_nothing_and_raise_no_alert_but_ransomware_does() {
+fn system_real_programs_lose_nothing_and_raise_no_alert_but_ransomware_does() {
     let _turn = take_turn();
     live(None, None, Life::work);
 }
 
 #[test]
 #[ignore = "system: needs python3 and git"]
-fn real_programs_lose_nothing_while_the_devices_are_upgraded() {
+fn system_real_programs_lose_nothing_while_the_devices_are_upgraded() {
     let old = std::env::var("KITH_LIFE_OLD").unwrap_or(env!("CARGO_BIN_EXE_kith").into());
     let old = fs::canonicalize(old);
     let _turn = take_turn();

@@ -5,7 +5,7 @@ use crate::folders::git::git;
 
 #[test]
 #[ignore = "system: needs git"]
-fn packed_references_are_backed_up_and_the_same_pull_leaves_no_copy() {
+fn system_packed_references_are_backed_up_and_the_same_pull_leaves_no_copy() {
     let [mut desk, vps, mut lap] = replicated(["desk", "vps", "lap"], &[]);
     git(
         &desk,

@@ -117,7 +117,7 @@ fn damaged_truncated_and_rolled_back_storage_is_reported_and_repaired() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn an_unmounted_replica_writes_nothing_and_goes_on_when_its_disk_is_back() {
+fn system_an_unmounted_replica_writes_nothing_and_goes_on_when_its_disk_is_back() {
     let [desk, vps] = running(["desk", "vps"]);
     let Some(disk) = Disk::bound(&vps.at(STORE), &vps.at("device")) else { return };
     desk.write("before", "1");

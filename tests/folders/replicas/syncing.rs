@@ -149,7 +149,7 @@ fn an_upload_and_a_download_go_on_after_a_pause() {
 
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
-fn a_replica_behind_nat_is_written_and_read_through_a_relay() {
+fn system_a_replica_behind_nat_is_written_and_read_through_a_relay() {
     let Some(mut internet) = Internet::new() else { return };
     let hosts = [Place::Open, Place::RandomPorts, Place::RandomPorts].map(|at| internet.host(at));
     let mut machines = stopped(["relay", "desk", "nas"]);

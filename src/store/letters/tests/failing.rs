@@ -13,7 +13,7 @@ use crate::tests::{SmallDisk, ThinDisk};
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_full_disk_is_said_and_nothing_is_lost_by_it() {
+fn system_a_full_disk_is_said_and_nothing_is_lost_by_it() {
     let Some(disk) = SmallDisk::mount("8m") else { return };
     let store = opened(disk.0.path(), LIMITS);
     store.commit(&[receive(1, 1), write(1, 1), keep(1, 1, 10)]).unwrap();
@@ -53,7 +53,7 @@ fn a_full_disk_is_said_and_nothing_is_lost_by_it() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn letters_said_to_be_safe_are_there_after_a_sync_that_failed_and_a_restart() {
+fn system_letters_said_to_be_safe_are_there_after_a_sync_that_failed_and_a_restart() {
     let Some(disk) = ThinDisk::mount() else { return };
     let store = opened(&disk.dir, LIMITS);
     let large = |n| MailChange::Receive(InLetter { body: vec![1; 60_000], ..came(n, 1) });
@@ -84,7 +84,7 @@ fn letters_said_to_be_safe_are_there_after_a_sync_that_failed_and_a_restart() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_full_disk_delays_the_erasing_and_loses_nothing() {
+fn system_a_full_disk_delays_the_erasing_and_loses_nothing() {
     let Some(disk) = SmallDisk::mount("16m") else { return };
     let (dir, text) = (disk.0.path(), b"a text that is nowhere else");
     let store = opened(dir, LIMITS);
@@ -172,7 +172,7 @@ fn a_damaged_file_is_set_aside_and_said_to_be() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn letters_on_a_disk_that_takes_no_writes_can_be_read_and_are_kept_again_later() {
+fn system_letters_on_a_disk_that_takes_no_writes_can_be_read_and_are_kept_again_later() {
     let Some(disk) = SmallDisk::mount("8m") else { return };
     let store = opened(disk.0.path(), LIMITS);
     store.commit(&[receive(1, 1), write(2, 1)]).unwrap();
@@ -254,7 +254,7 @@ const CHILD: &str = "KITH_TEST_LETTERS_DIR";
 /// The process that the test below kills. It commits batches of letters, and prints the number of each batch after the
 /// commit.
 #[test]
-#[ignore = "system: is started, and killed, by the test below"]
+#[ignore = "full: is started, and killed, by the test below"]
 fn a_daemon_that_will_be_killed() {
     let Some(dir) = std::env::var_os(CHILD) else { return };
     let store = opened(Path::new(&dir), LIMITS);

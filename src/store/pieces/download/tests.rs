@@ -41,7 +41,7 @@ fn after_a_failed_sync_nothing_since_the_last_good_one_is_believed() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn what_is_whole_after_a_failed_sync_is_whole_on_the_disk() {
+fn system_what_is_whole_after_a_failed_sync_is_whole_on_the_disk() {
     let Some(disk) = ThinDisk::mount() else { return };
     let play = Play::new();
     play.file("x", &noise(1, 6 << 20));

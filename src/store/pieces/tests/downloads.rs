@@ -356,7 +356,7 @@ fn what_cannot_be_removed_from_the_list_stays_known_and_is_forgotten_later() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_full_disk_is_said_and_nothing_is_lost() {
+fn system_a_full_disk_is_said_and_nothing_is_lost() {
     let Some(disk) = SmallDisk::mount("4m") else { return };
     let play = Play::new();
     play.file("x", &noise(12, 3 * MIB));

@@ -33,7 +33,7 @@ fn get(
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn room_that_was_promised_to_one_download_is_not_promised_to_another() {
+fn system_room_that_was_promised_to_one_download_is_not_promised_to_another() {
     let disk = small_disk!("8m");
     let play = Play::new();
     let files = shared(&play, &["a", "b"], 5 * MIB);
@@ -54,7 +54,7 @@ fn room_that_was_promised_to_one_download_is_not_promised_to_another() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn what_is_to_stay_free_stays_free_also_when_others_write() {
+fn system_what_is_to_stay_free_stays_free_also_when_others_write() {
     let disk = small_disk!("40m");
     let play = Play::new();
     let files = shared(&play, &["a"], 3 * MIB);
@@ -78,7 +78,7 @@ fn what_is_to_stay_free_stays_free_also_when_others_write() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn without_room_nothing_is_hashed_to_go_on() {
+fn system_without_room_nothing_is_hashed_to_go_on() {
     let disk = small_disk!("4m");
     let play = Play::new();
     let files = shared(&play, &["a"], 3 * MIB);
@@ -102,7 +102,7 @@ fn without_room_nothing_is_hashed_to_go_on() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_full_disk_of_the_state_directory_ends_no_download() {
+fn system_a_full_disk_of_the_state_directory_ends_no_download() {
     let disk = small_disk!("4m");
     let play = Play::new();
     let files = shared(&play, &["a", "b"], 6 * MIB);
@@ -137,7 +137,7 @@ fn a_full_disk_of_the_state_directory_ends_no_download() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn an_image_that_is_mostly_empty_needs_little_room_and_few_pieces() {
+fn system_an_image_that_is_mostly_empty_needs_little_room_and_few_pieces() {
     let disk = small_disk!("8m");
     let play = Play::new();
     let path = play.file("image", &noise(1, 2 * MIB));

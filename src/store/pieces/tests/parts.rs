@@ -95,7 +95,7 @@ fn a_final_name_is_not_the_part_of_another_download() {
 
 #[test]
 #[ignore = "system: needs root, to mount a disk"]
-fn a_share_that_changed_stays_known_when_getting_it_anew_cannot_begin() {
+fn system_a_share_that_changed_stays_known_when_getting_it_anew_cannot_begin() {
     let Some(disk) = SmallDisk::mount("1m,nr_inodes=4") else { return };
     let play = Play::new();
     for name in ["d/a", "d/b", "d/c", "d/e", "d/f"] {
