@@ -1,7 +1,7 @@
 //! Facts from `/proc`, `/sys` and systemd.
 
 mod machine;
-mod process;
+pub(super) mod process;
 mod sockets;
 mod startup;
 

@@ -1,10 +1,12 @@
 //! Routes and socket options.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::io;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
-use std::{fs, io};
 
+use procfs::net::RouteEntry;
+use procfs::process::Process;
 use socket2::Socket;
 
 use crate::net::{DefaultRoute, Interface};
@@ -14,23 +16,15 @@ pub(crate) use crate::unix::sockets::{poll_connect, prepare_listener, share_port
 pub(crate) const END_OF_RECORD: Option<i32> = Some(0x80);
 
 pub(crate) fn default_route() -> Option<DefaultRoute> {
-    default_in(&fs::read_to_string("/proc/self/net/route").ok()?)
+    default_in(Process::myself().ok()?.route().ok()?)
 }
 
-/// The default route with the lowest metric in `/proc/net/route`.
-fn default_in(routes: &str) -> Option<DefaultRoute> {
-    let default = |line: &str| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        let [name, "00000000", gateway, _, _, _, metric, "00000000", ..] = fields[..] else {
-            return None;
-        };
-        // The kernel prints the address in the byte order of the machine.
-        let gateway = Ipv4Addr::from(u32::from_str_radix(gateway, 16).ok()?.to_ne_bytes());
-        let gateway = Some(gateway).filter(|ip| !ip.is_unspecified());
-        let interface = Interface::Name(name.to_owned());
-        Some((metric.parse::<u32>().ok()?, DefaultRoute { interface, gateway }))
-    };
-    routes.lines().filter_map(default).min().map(|(_, route)| route)
+/// The default route with the lowest metric.
+fn default_in(routes: Vec<RouteEntry>) -> Option<DefaultRoute> {
+    let defaults = routes.into_iter().filter(|route| route.mask.is_unspecified());
+    let best = defaults.min_by_key(|route| (route.metrics, route.iface.clone(), route.gateway))?;
+    let gateway = Some(best.gateway).filter(|ip| !ip.is_unspecified());
+    Some(DefaultRoute { interface: Interface::Name(best.iface), gateway })
 }
 
 pub(crate) fn is_bridge(interface: &str) -> bool {
@@ -51,7 +45,16 @@ pub(crate) fn limit_retransmission(socket: &Socket, time: Duration) -> io::Resul
 
 #[cfg(test)]
 mod tests {
+    use std::net::Ipv4Addr;
+
+    use procfs::FromRead;
+    use procfs::net::RouteEntries;
+
     use super::*;
+
+    fn default_in(table: &str) -> Option<DefaultRoute> {
+        super::default_in(RouteEntries::from_read(table.as_bytes()).unwrap().0)
+    }
 
     #[test]
     fn the_way_to_the_internet_is_the_default_route_of_the_lowest_metric() {
@@ -66,7 +69,7 @@ mod tests {
         );
         assert_eq!(default_in(""), None);
         // A tunnel has no gateway.
-        let tunnel = "ppp0\t00000000\t00000000\t0001\t0\t0\t0\t00000000\t0\t0\t0\n";
-        assert_eq!(default_in(tunnel).and_then(|route| route.gateway), None);
+        let tunnel = "Iface\nppp0\t00000000\t00000000\t0001\t0\t0\t0\t00000000\t0\t0\t0\n";
+        assert_eq!(default_in(tunnel).map(|route| route.gateway), Some(None));
     }
 }

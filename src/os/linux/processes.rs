@@ -7,6 +7,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use super::inspect::process::by_id;
 use crate::processes::OpenFile;
 use crate::unix::program::same_file;
 
@@ -24,16 +25,12 @@ pub(crate) fn runs_other_file(pid: u32, program: &Path) -> bool {
 
 pub(crate) fn is_attached(pid: u32) -> bool {
     // `getsid` returns 0 if the session's leader is outside this PID namespace, which rustix cannot represent.
-    let stat = fs::read(format!("/proc/{pid}/stat")).unwrap_or_default();
-    session_in(&String::from_utf8_lossy(&stat)).is_some_and(|session| session != pid)
-}
-
-/// The session id in the text of `/proc/PID/stat`. The command name before it may contain any character.
-fn session_in(stat: &str) -> Option<u32> {
-    stat.rsplit_once(')')?.1.split_whitespace().nth(3)?.parse().ok()
+    let stat = by_id(pid).and_then(|process| process.stat().ok());
+    stat.is_some_and(|stat| stat.session != stat.pid)
 }
 
 /// The directories of other processes in `/proc`. Processes end at any time, so whatever cannot be read is left out.
+/// Their open and mapped files are not read with `procfs`, which loses paths that are not UTF-8.
 fn processes() -> impl Iterator<Item = PathBuf> {
     let is_other = |entry: &fs::DirEntry| {
         let id = entry.file_name().to_str().and_then(|name| name.parse::<u32>().ok());
@@ -88,16 +85,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_session_led_from_outside_the_container_has_the_id_zero() {
-        assert_eq!(session_in("7 (kith) S 1 7 0 0 -1"), Some(0));
-        assert_eq!(session_in("7 (a) S 1 2 3 (b) S 1 7 7 0 -1"), Some(7));
-        assert_eq!(session_in(""), None);
+    fn a_child_is_attached_and_a_process_that_does_not_exist_is_not() {
+        let mut child = std::process::Command::new("sleep").arg("60").spawn().unwrap();
+        let attached = is_attached(child.id());
+        child.kill().unwrap();
+        child.wait().unwrap();
+        assert!(attached && !is_attached(u32::MAX));
     }
 
     #[test]
     fn only_shared_writable_maps_count() {
         let file = |line: &'static str| shared_writable_file(line.as_bytes());
         assert_eq!(file("7f00-7f10 rw-s 00000000 fe:00 12    /a b/db"), Some(Path::new("/a b/db")));
+        let latin1 = shared_writable_file(b"7f00-7f10 rw-s 00000000 fe:00 12    /caf\xe9 ");
+        assert_eq!(latin1, Some(Path::new(OsStr::from_bytes(b"/caf\xe9 "))));
         for line in [
             "7f00-7f10 rw-p 00000000 fe:00 12  /lib",
             "7f00-7f10 r--s 0 fe:00 12  /db",
@@ -112,13 +113,14 @@ mod tests {
     fn a_file_that_another_program_writes_to_is_found() {
         let home = tempfile::tempdir().unwrap();
         fs::write(home.path().join("read"), "").unwrap();
+        let log = OsStr::from_bytes(b"caf\xe9.log");
         let mut program = std::process::Command::new("sleep");
         program.arg("60").stdin(fs::File::open(home.path().join("read")).unwrap());
         let mut child =
-            program.stdout(fs::File::create(home.path().join("log")).unwrap()).spawn().unwrap();
+            program.stdout(fs::File::create(home.path().join(log)).unwrap()).spawn().unwrap();
         let open = crate::processes::open_for_writing(home.path());
         child.kill().unwrap();
         child.wait().unwrap();
-        assert_eq!(open, BTreeSet::from([PathBuf::from("log")]));
+        assert_eq!(open, BTreeSet::from([PathBuf::from(log)]));
     }
 }

@@ -18,9 +18,8 @@ pub(crate) const CAPABILITIES: Capabilities =
 
 pub(crate) fn umask() -> u32 {
     static UMASK: LazyLock<u32> = LazyLock::new(|| {
-        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-        let line = status.lines().find_map(|line| line.strip_prefix("Umask:"));
-        line.and_then(|octal| u32::from_str_radix(octal.trim(), 8).ok()).unwrap_or(0o077)
+        let status = procfs::process::Process::myself().and_then(|me| me.status());
+        status.ok().and_then(|status| status.umask).unwrap_or(0o077)
     });
     *UMASK
 }

@@ -5,7 +5,10 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use super::process::open_files;
+use procfs::process::{LimitValue, Process};
+use procfs::{Current, Meminfo, ProcessCGroup};
+
+use super::process::by_id;
 use super::startup::startup;
 use crate::inspect::{Conditions, SystemdUnit, content};
 use crate::timeout::within;
@@ -17,26 +20,26 @@ const ASK: Duration = Duration::from_secs(2);
 pub fn conditions(pid: Option<u32>) -> Conditions {
     // If the daemon runs as another user, its files in `/proc` may be unreadable. The limits of this process are then
     // the best estimate.
-    let of = |file: &str| {
-        let daemon = pid.and_then(|pid| content(format!("/proc/{pid}/{file}")));
-        daemon.or_else(|| content(format!("/proc/self/{file}")))
-    };
-    let group = of("cgroup").unwrap_or_default();
-    let (memory_limit, memory_kills) = memory_of(&group, Path::new("/sys/fs/cgroup"));
-    let unit = pid.and_then(|_| unit(&group)).map(|(name, of_user)| {
+    let processes = [pid.and_then(by_id), Process::myself().ok()];
+    let groups = processes.iter().flatten().find_map(|process| process.cgroups().ok());
+    let groups = groups.map(|groups| groups.0).unwrap_or_default();
+    let limits = processes.iter().flatten().find_map(|process| process.limits().ok());
+    let files = limits.map(|limits| limits.max_open_files);
+    let (memory_limit, memory_kills) = memory_of(&groups, Path::new("/sys/fs/cgroup"));
+    let unit = pid.and_then(|_| unit(&groups)).map(|(name, of_user)| {
         let restarts = restarts(&name, of_user);
         SystemdUnit { name, of_user, restarts }
     });
     Conditions {
         synchronised: synchronised(),
-        files: of("limits").and_then(|limits| open_files(&limits)),
+        files: files.map(|files| (number(files.soft_limit), number(files.hard_limit))),
         files_open: pid.and_then(|pid| {
             let open = fs::read_dir(format!("/proc/{pid}/fd")).ok()?.count();
             u64::try_from(open).ok()
         }),
         memory_limit,
         memory_kills,
-        memory: content("/proc/meminfo").and_then(|text| total(&text)),
+        memory: Meminfo::current().ok().map(|memory| memory.mem_total),
         ipv6: Some(content("/proc/self/net/if_inet6").is_some_and(|text| speaks_ipv6(&text))),
         startup: pid.and_then(|pid| startup(pid, unit.as_ref())),
         unit,
@@ -71,29 +74,28 @@ fn synchronised() -> Option<bool> {
     }
 }
 
-/// `MemTotal` of `/proc/meminfo`, bytes.
-fn total(meminfo: &str) -> Option<u64> {
-    let line = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
-    line.split_whitespace().next()?.parse::<u64>().ok()?.checked_mul(1024)
+fn number(limit: LimitValue) -> u64 {
+    match limit {
+        LimitValue::Unlimited => u64::MAX,
+        LimitValue::Value(value) => value,
+    }
 }
 
 /// Returns two facts about the control groups of a process: the lowest memory limit of all groups, and how often the
-/// kernel killed a process of the innermost group for lack of memory. `groups` is the content of `/proc/<pid>/cgroup`.
+/// kernel killed a process of the innermost group for lack of memory.
 /// Supports versions 1 and 2 of control groups.
-fn memory_of(groups: &str, root: &Path) -> (Option<u64>, Option<u64>) {
+fn memory_of(groups: &[ProcessCGroup], root: &Path) -> (Option<u64>, Option<u64>) {
     let mut limit: Option<u64> = None;
     let mut kills = None;
-    for line in groups.lines() {
-        let mut words = line.splitn(3, ':').skip(1);
-        let (Some(kinds), Some(path)) = (words.next(), words.next()) else { continue };
-        let (root, name) = match kinds {
-            "" => (root.to_path_buf(), "memory.max"),
-            kinds if kinds.split(',').any(|kind| kind == "memory") => {
+    for ProcessCGroup { controllers, pathname, .. } in groups {
+        let (root, name) = match &controllers[..] {
+            [] => (root.to_path_buf(), "memory.max"),
+            kinds if kinds.iter().any(|kind| kind == "memory") => {
                 (root.join("memory"), "memory.limit_in_bytes")
             }
             _ => continue,
         };
-        let inner = root.join(path.trim_start_matches('/'));
+        let inner = root.join(pathname.trim_start_matches('/'));
         for group in inner.ancestors().take_while(|group| group.starts_with(&root)) {
             let allowed =
                 content(group.join(name)).and_then(|text| text.trim().parse::<u64>().ok());
@@ -121,13 +123,14 @@ fn speaks_ipv6(if_inet6: &str) -> bool {
 }
 
 /// The systemd unit of a process, and whether it belongs to a user.
-pub(super) fn unit(groups: &str) -> Option<(String, bool)> {
-    let of_systemd = |line: &&str| line.starts_with("0::") || line.contains(":name=systemd:");
+pub(super) fn unit(groups: &[ProcessCGroup]) -> Option<(String, bool)> {
+    let of_systemd =
+        |group: &&ProcessCGroup| group.hierarchy == 0 || group.controllers == ["name=systemd"];
     // Where both hierarchies are mounted, systemd may use only one.
-    let line = groups.lines().filter(of_systemd).find(|line| line.contains(".service"))?;
-    let path = line.rsplit(':').next()?;
-    let services = path.split('/').filter(|part| part.ends_with(".service"));
-    let mut services: Vec<&str> = services.collect();
+    let group =
+        groups.iter().filter(of_systemd).find(|group| group.pathname.contains(".service"))?;
+    let mut services =
+        Vec::from_iter(group.pathname.split('/').filter(|part| part.ends_with(".service")));
     let name = services.pop()?;
     // Processes of a login session belong to no unit that could restart them.
     let manager = name.starts_with("user@");
@@ -143,7 +146,13 @@ fn restarts(unit: &str, of_user: bool) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
+    use procfs::{FromRead, ProcessCGroups};
+
     use super::*;
+
+    fn groups(text: &str) -> Vec<ProcessCGroup> {
+        ProcessCGroups::from_read(text.as_bytes()).expect("valid").0
+    }
 
     #[test]
     fn limits_of_all_groups_above_count_and_the_least_holds() {
@@ -153,6 +162,7 @@ mod tests {
             fs::create_dir_all(path.parent().expect("below")).expect("our own");
             fs::write(path, text).expect("our own");
         };
+        let memory_of = |text: &str, root: &Path| memory_of(&groups(text), root);
         write("a.slice/memory.max", "1048576\n");
         write("a.slice/k.service/memory.max", "max\n");
         write("a.slice/k.service/memory.events", "low 0\noom 3\noom_kill 2\n");
@@ -168,7 +178,7 @@ mod tests {
 
     #[test]
     fn the_unit_is_the_innermost_service() {
-        let unit = |groups: &str| unit(groups);
+        let unit = |text: &str| unit(&groups(text));
         let of = |name: &str, user| Some((name.to_owned(), user));
         assert_eq!(unit("0::/system.slice/kith@alice.service\n"), of("kith@alice.service", false));
         let user = "0::/user.slice/user-1000.slice/user@1000.service/app.slice/kith.service\n";
@@ -180,8 +190,12 @@ mod tests {
     }
 
     #[test]
-    fn memory_and_ipv6_are_read() {
-        assert_eq!(total("MemFree: 1 kB\nMemTotal:  2048 kB\n"), Some(2 << 20));
+    fn the_limit_of_open_files_is_that_of_the_process() {
+        assert_eq!(conditions(None).files.map(|(soft, _)| soft), Some(crate::limits::open_files()));
+    }
+
+    #[test]
+    fn only_an_address_beyond_the_link_counts_as_ipv6() {
         let lo = "00000000000000000000000000000001 01 80 10 80       lo\n";
         let link = "fe8000000000000000fc00fffe000001 04 40 20 80     eth0\n";
         let global = "fd000000000000000000000000000002 04 40 00 82     eth0\n";

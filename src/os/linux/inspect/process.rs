@@ -1,9 +1,11 @@
 //! Reads information about processes from `/proc`. Missing data about processes of other users is no error.
 
 use std::collections::BTreeMap;
-use std::fs;
 
-use crate::inspect::{SocketOwner, content};
+use procfs::process::{FDTarget, Process, all_processes};
+use procfs::{FromRead, LockKind, LockType, Locks};
+
+use crate::inspect::SocketOwner;
 
 /// Maximum number of open files that are examined, for all processes together.
 const LINKS_MAX: usize = 200_000;
@@ -11,56 +13,46 @@ const LINKS_MAX: usize = 200_000;
 /// The processes that own these sockets, by inode.
 pub fn holders(inodes: &[u64]) -> BTreeMap<u64, SocketOwner> {
     let mut found = BTreeMap::new();
-    let mut looked = 0;
     if inodes.is_empty() {
         return found;
     }
-    for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
-        let Some(pid) = process.file_name().to_str().and_then(|name| name.parse::<u32>().ok())
-        else {
-            continue;
-        };
-        for file in fs::read_dir(process.path().join("fd")).into_iter().flatten().flatten() {
-            looked += 1;
-            if looked > LINKS_MAX {
-                return found;
-            }
-            let inode = fs::read_link(file.path()).ok().and_then(|link| socket(link.to_str()?));
-            if let Some(inode) = inode.filter(|inode| inodes.contains(inode)) {
-                let name = content(process.path().join("comm")).unwrap_or_default();
-                // Children inherit sockets, and are usually listed after their parent.
-                found.entry(inode).or_insert(SocketOwner { pid, name: name.trim().to_owned() });
-            }
+    let processes = all_processes().into_iter().flatten().flatten();
+    let files = processes.flat_map(|process| {
+        let pid = process.pid.cast_unsigned();
+        process.fd().into_iter().flatten().flatten().map(move |file| (pid, file.target))
+    });
+    for (pid, target) in files.take(LINKS_MAX) {
+        if let FDTarget::Socket(inode) = target
+            && inodes.contains(&inode)
+        {
+            // Children inherit sockets, and are usually listed after their parent.
+            let owner = || SocketOwner { pid, name: name_of(pid).unwrap_or_default() };
+            found.entry(inode).or_insert_with(owner);
         }
     }
     found
 }
 
-/// The inode in a link like `socket:[12345]`.
-fn socket(link: &str) -> Option<u64> {
-    link.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
+pub fn by_id(pid: u32) -> Option<Process> {
+    Process::new(pid.try_into().ok()?).ok()
+}
+
+pub fn name_of(pid: u32) -> Option<String> {
+    Some(by_id(pid)?.stat().ok()?.comm)
 }
 
 /// The process that holds a write lock (flock) on the file with this inode.
 pub fn lock_holder(locks: &str, inode: u64) -> Option<u32> {
-    locks.lines().find_map(|line| {
-        let words: Vec<&str> = line.split_whitespace().collect();
-        let [_, "FLOCK", _, "WRITE", pid, place, ..] = words[..] else { return None };
-        let of_file = place.rsplit(':').next()?.parse::<u64>().ok()? == inode;
-        // Processes of other namespaces have id 0 or a negative one.
-        of_file.then(|| pid.parse().ok()).flatten().filter(|pid| *pid > 0)
-    })
-}
-
-/// Soft and hard limit of open files from `/proc/<pid>/limits`.
-pub fn open_files(limits: &str) -> Option<(u64, u64)> {
-    let line = limits.lines().find_map(|line| line.strip_prefix("Max open files"))?;
-    let number = |word: &str| match word {
-        "unlimited" => Some(u64::MAX),
-        word => word.parse().ok(),
-    };
-    let mut words = line.split_whitespace();
-    Some((number(words.next()?)?, number(words.next()?)?))
+    // Each line is parsed alone, because the library fails on the line of a program that waits for
+    // a lease.
+    let locks = locks.lines().flat_map(|line| Locks::from_read(line.as_bytes()));
+    let writers = locks.flat_map(|locks| locks.0).filter(|lock| {
+        lock.inode == inode
+            && lock.lock_type == LockType::FLock
+            && matches!(lock.kind, LockKind::Write)
+    });
+    // Processes of other namespaces have id 0 or a negative one.
+    writers.filter_map(|lock| u32::try_from(lock.pid?).ok()).find(|pid| *pid > 0)
 }
 
 #[cfg(test)]
@@ -68,10 +60,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_proc_says_is_read() {
-        assert_eq!(socket("socket:[871376]"), Some(871_376));
-        assert_eq!(socket("pipe:[871376]"), None);
+    fn only_a_write_lock_of_a_visible_process_has_a_holder() {
         let locks = "1: FLOCK  ADVISORY  READ 7 fe:00:11 0 EOF\n\
+                     1: -> LEASE  BREAKER   READ 8 <none>:0 0 EOF\n\
                      2: FLOCK  ADVISORY  WRITE 31272 fe:00:5406746 0 EOF\n\
                      3: POSIX  ADVISORY  WRITE 9 fe:00:12 0 EOF\n\
                      4: FLOCK  ADVISORY  WRITE 0 fe:00:13 0 EOF\n";
@@ -79,19 +70,12 @@ mod tests {
         for other in [11, 12, 13, 14] {
             assert_eq!(lock_holder(locks, other), None, "{other}");
         }
-        let limits = "Limit    Soft Limit   Hard Limit   Units\n\
-                      Max processes             96551                96551                processes\n\
-                      Max open files            1024                 unlimited            files\n";
-        assert_eq!(open_files(limits), Some((1024, u64::MAX)));
-        assert_eq!(open_files(""), None);
     }
 
     #[test]
     fn a_socket_of_our_own_is_found_to_be_ours() {
-        use std::os::fd::AsRawFd;
         let socket = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
-        let link = fs::read_link(format!("/proc/self/fd/{}", socket.as_raw_fd())).expect("open");
-        let inode = super::socket(link.to_str().expect("ASCII")).expect("a socket");
+        let inode = rustix::fs::fstat(&socket).expect("open").st_ino;
         let found = holders(&[inode]);
         assert_eq!(found.get(&inode).map(|holder| holder.pid), Some(std::process::id()));
     }

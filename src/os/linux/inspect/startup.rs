@@ -1,9 +1,11 @@
 //! Finds out what would start a daemon again after a reboot.
 
+use std::ffi::OsStr;
 use std::path::Path;
 
 use super::machine::{answer, output};
-use crate::inspect::{Startup, SystemdUnit, content};
+use super::process::{by_id, name_of};
+use crate::inspect::{Startup, SystemdUnit};
 use crate::processes::user_id;
 
 /// Docker and Podman create one of these. Their restart policy cannot be seen from inside.
@@ -20,7 +22,7 @@ pub(super) fn startup(pid: u32, unit: Option<&SystemdUnit>) -> Option<Startup> {
         };
         return Some(Startup::Service { enabled, needs_login: unit.of_user && !lingers() });
     }
-    let is_detached = content(format!("/proc/{pid}/cmdline"))?.contains("\0--detach\0");
+    let is_detached = by_id(pid)?.cmdline().ok()?.iter().any(|word| word == "--detach");
     let is_contained = CONTAINER_MARKS.iter().any(|mark| Path::new(mark).exists());
     // A system service such as cron or rc-local has started it, and will probably do so again.
     let is_scripted = unit.is_some_and(|unit| !unit.of_user && !unit.name.starts_with("ssh"));
@@ -33,19 +35,16 @@ pub(super) fn startup(pid: u32, unit: Option<&SystemdUnit>) -> Option<Startup> {
 
 /// The unit that has started a process, directly or through a shell that waits for it.
 pub(crate) fn supervisor(pid: u32) -> Option<SystemdUnit> {
-    let of = |pid: &str, file: &str| content(format!("/proc/{pid}/{file}"));
-    let pid = pid.to_string();
-    let (name, of_user) = super::machine::unit(&of(&pid, "cgroup")?)?;
+    let process = by_id(pid)?;
+    let (name, of_user) = super::machine::unit(&process.cgroups().ok()?.0)?;
     let unit = SystemdUnit { name, of_user, restarts: None };
-    let status = of(&pid, "status")?;
-    let parent = status.lines().find_map(|line| line.strip_prefix("PPid:")).map(str::trim);
-    let is_shell = |pid: &&str| of(pid, "comm").is_some_and(|name| SHELLS.contains(&name.trim()));
-    let is_main = |main: &str| main == pid || parent.filter(is_shell) == Some(main);
+    let parent = process.stat().ok()?.ppid.cast_unsigned();
+    let has_shell = name_of(parent).is_some_and(|name| SHELLS.contains(&name.as_str()));
+    let is_main = |main: &str| main.parse() == Ok(pid) || has_shell && main.parse() == Ok(parent);
     // Without D-Bus, only root can ask systemd.
-    let environment = of(&pid, "environ").unwrap_or_default();
-    let mut started =
-        environment.split('\0').filter_map(|one| one.strip_prefix("SYSTEMD_EXEC_PID="));
-    (started.any(is_main) || property(&unit, "MainPID").is_some_and(|main| is_main(&main)))
+    let environment = process.environ().unwrap_or_default();
+    let started = environment.get(OsStr::new("SYSTEMD_EXEC_PID")).and_then(|main| main.to_str());
+    (started.is_some_and(is_main) || property(&unit, "MainPID").is_some_and(|main| is_main(&main)))
         .then_some(unit)
 }
 
