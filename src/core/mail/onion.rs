@@ -1,8 +1,7 @@
 //! Onion packets: each hop peels one layer and learns the next hop, nothing else.
 //!
-//! The format is Sphinx, as the library `sphinx-packet` makes it. The library encrypts payloads; the headers of packets
-//! and reply blocks are made and opened here, which takes less time. Packets are accepted only in two sizes, one
-//! version and one valid form, and no bytes cause a panic.
+//! The format is Sphinx, from the library `sphinx-packet`. Packets are accepted only in two sizes,
+//! one version and one valid form, and no bytes cause a panic.
 //!
 //! ```text
 //! packet  = header 348 bytes ‖ payload 2,048 or 16,384 bytes
@@ -13,25 +12,20 @@
 //! The MAC covers the header only. If the payload was changed on the way, relays still forward the packet, but the last
 //! hop cannot open it. Each layer mixes the whole payload, so nobody can change a chosen part of the text.
 
-mod header;
-mod hop_keys;
-
-use std::sync::Arc;
-
-use aws_lc_rs::agreement::PrivateKey;
 use chacha20::ChaCha20Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
+use curve25519_dalek::montgomery::MontgomeryPoint;
 use kith_mesh::NodeId;
-use sphinx_packet::SphinxPacket;
 use sphinx_packet::constants::{NODE_ADDRESS_LENGTH, PAYLOAD_KEY_SEED_SIZE};
 use sphinx_packet::header::HEADER_SIZE;
-use sphinx_packet::payload::key::PayloadKey;
+use sphinx_packet::header::delays::Delay;
 use sphinx_packet::payload::{PAYLOAD_OVERHEAD_SIZE, Payload};
-use sphinx_packet::surb::{SURB, SurbReplyRecovery};
+use sphinx_packet::route::{Destination, DestinationAddressBytes, Node, NodeAddressBytes};
+use sphinx_packet::surb::{SURB, SURBMaterial, SurbReplyRecovery};
 use sphinx_packet::version::{SINGLE_SEED_SURB_VERSION, Version};
+use sphinx_packet::{ProcessedPacketData, SphinxPacket, SphinxPacketBuilder};
+use x25519_dalek::{PublicKey, StaticSecret};
 use zeroize::Zeroizing;
-
-use self::header::{OpenedHeader, Slot};
 
 /// Maximum number of hops of a packet: four relays and the reader.
 pub const HOPS_MAX: usize = sphinx_packet::constants::MAX_PATH_LENGTH;
@@ -41,6 +35,8 @@ pub const BLOCK_BYTES: usize = HEADER_SIZE + NODE_ADDRESS_LENGTH + PAYLOAD_KEY_S
 /// The only version of packets that is made or accepted. The library also accepts older versions, in which a sender can
 /// mark its packets so that a relay recognizes them.
 const VERSION: Version = SINGLE_SEED_SURB_VERSION;
+/// The mark of a packet that is no reply.
+const NO_MARK: [u8; 16] = [0; 16];
 
 /// The size of a packet. There are only two sizes, so that the length of a packet reveals little.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -86,18 +82,15 @@ impl PacketSize {
 /// A node's secret onion key, X25519; wiped from memory when dropped.
 #[derive(Clone)]
 pub struct OnionSecret {
-    secret: Arc<PrivateKey>,
+    secret: StaticSecret,
     public: [u8; 32],
 }
 
 impl OnionSecret {
     /// The key derived from `seed`, which must be as secret as the key.
     pub fn from_seed(seed: &[u8; 32]) -> OnionSecret {
-        let mut bytes = Zeroizing::new([0; 32]);
-        ChaCha20Rng::from_seed(*seed).fill_bytes(&mut *bytes);
-        let secret = hop_keys::private_key(&bytes);
-        let public = secret.compute_public_key().expect("each key has one");
-        OnionSecret { public: hop_keys::part(public.as_ref()), secret: Arc::new(secret) }
+        let secret = secret_from(seed);
+        OnionSecret { public: PublicKey::from(&secret).to_bytes(), secret }
     }
 
     /// The public key, which others wrap packets for.
@@ -201,11 +194,12 @@ pub fn wrap(
 ) -> Result<Vec<u8>, WrapError> {
     check_hops(route)?;
     fits(text, size)?;
-    let (mut packet, keys) = header::make(route, [0; 16], seed);
-    let keys: Vec<_> = keys.iter().map(|hop| *hop.payload_key()).collect();
-    let payload = Payload::encapsulate_message(text, &Zeroizing::new(keys), size.payload_bytes());
-    packet.extend_from_slice(payload.map_err(|_| WrapError::Library)?.as_bytes());
-    Ok(packet)
+    let packet = SphinxPacketBuilder::new()
+        .with_version(VERSION)
+        .with_payload_size(size.payload_bytes())
+        .with_initial_secret(&secret_from(seed))
+        .build_packet(text, &nodes(route), &destination(NO_MARK), &no_delays(route));
+    Ok(bytes_of(&packet.map_err(|_| WrapError::Library)?))
 }
 
 /// Peels one layer of a packet. Tries `secrets` in order; each secret that does not fit costs an X25519 key agreement.
@@ -213,31 +207,48 @@ pub fn wrap(
 /// No content of `packet` causes a panic.
 pub fn peel(packet: &[u8], secrets: &[&OnionSecret]) -> Result<Peeled, PeelError> {
     let size = PacketSize::of_packet(packet.len()).ok_or(PeelError::Size(packet.len()))?;
-    // X25519 ignores the highest bit of a point, so a packet with this bit set would be a second form of the same
-    // packet. Honest senders never set it.
-    if packet[31] & 0x80 != 0 {
+    let packet = SphinxPacket::from_bytes(packet).map_err(|_| PeelError::Malformed)?;
+    check_point(&packet.header.shared_secret)?;
+    let fitting = secrets.iter().enumerate().find_map(|(key, ours)| {
+        let shared = packet.header.compute_expanded_shared_secret(&ours.secret);
+        packet.header.ensure_header_integrity(&shared).is_ok().then_some((key, shared))
+    });
+    let (key, shared) = fitting.ok_or(PeelError::Mac)?;
+    // The MAC only proves that the sender knew our public key; the slots may still be hostile.
+    let opened = packet.process_with_expanded_secret(&shared).map_err(|_| PeelError::Malformed)?;
+    if opened.version != VERSION {
         return Err(PeelError::Malformed);
     }
-    let (header, payload) = packet.split_first_chunk().expect("longer than a header");
-    let OpenedHeader { secret, keys, slot } = header::open(header, secrets)?;
-    let payload = Payload::from_bytes(payload);
-    let payload = payload.and_then(|p| p.unwrap::<&PayloadKey>(&keys.payload_key()));
-    let payload = payload.map_err(|_| PeelError::Malformed)?;
-    let to = match slot {
-        Slot::PassOn { id, header: mut packet } => {
-            packet.extend_from_slice(payload.as_bytes());
-            NextStop::Next { id, packet }
+    let to = match opened.data {
+        ProcessedPacketData::ForwardHop { next_hop_packet, next_hop_address, delay: _ } => {
+            let id = NodeId(next_hop_address.to_bytes());
+            NextStop::Next { id, packet: bytes_of(&next_hop_packet) }
         }
-        Slot::Last { mark } if mark != [0; 16] => {
-            NextStop::Reply { mark, sealed: payload.into_bytes() }
-        }
-        Slot::Last { .. } => {
+        ProcessedPacketData::FinalHop { identifier: NO_MARK, payload, .. } => {
             let text = payload.recover_plaintext().map_err(|_| PeelError::Malformed)?;
             debug_assert!(text.len() <= size.room());
             NextStop::Us { text }
         }
+        ProcessedPacketData::FinalHop { identifier, payload, .. } => {
+            NextStop::Reply { mark: identifier, sealed: payload.into_bytes() }
+        }
     };
-    Ok(Peeled { tag: keys.tag, key: secret, to })
+    Ok(Peeled { tag: std::array::from_fn(|at| shared.replay_tag()[at]), key, to })
+}
+
+/// Refuses the points that the library accepts, but that no honest sender makes.
+fn check_point(point: &PublicKey) -> Result<(), PeelError> {
+    // X25519 ignores the highest bit, so this would be a second form of the same packet.
+    if point.as_bytes()[31] & 0x80 != 0 {
+        return Err(PeelError::Malformed);
+    }
+    // A point of small order gives the same shared secret with every node, so its MAC would need
+    // no knowledge of our key.
+    let eight = [true, false, false, false].into_iter();
+    if MontgomeryPoint(point.to_bytes()).mul_bits_be(eight).to_bytes() == [0; 32] {
+        return Err(PeelError::Mac);
+    }
+    Ok(())
 }
 
 /// The key that opens the reply to one reply block; wiped from memory when dropped.
@@ -282,18 +293,13 @@ pub fn reply_block(
     seed: &[u8; 32],
 ) -> Result<(Vec<u8>, ReplyKey), WrapError> {
     check_hops(route)?;
-    if mark == [0; 16] {
+    if mark == NO_MARK {
         return Err(WrapError::ZeroMark);
     }
-    let (header, keys) = header::make(route, mark, seed);
-    let bytes = SurbReplyRecovery::serialized_len(keys.len());
-    let mut recovery = Zeroizing::new(Vec::with_capacity(bytes));
-    recovery.extend_from_slice(&mark);
-    keys.iter().for_each(|hop| recovery.extend_from_slice(&hop.payload));
-    let key = SurbReplyRecovery::from_bytes(&recovery).map_err(|_| WrapError::Library)?;
-    // The holder of the block learns the payload key of the last hop only.
-    let last = keys.last().ok_or(WrapError::Library)?.payload;
-    Ok(([&header[..], &route[0].id.0, &last].concat(), ReplyKey(key)))
+    let material = SURBMaterial::new(nodes(route), no_delays(route), destination(mark), VERSION);
+    let (block, key) =
+        SURB::new_recoverable(secret_from(seed), material).map_err(|_| WrapError::Library)?;
+    Ok((block.to_bytes(), ReplyKey(key)))
 }
 
 /// Makes a packet with `text` from a reply block. Returns the first hop and the packet for that hop.
@@ -318,6 +324,27 @@ fn fits(text: &[u8], size: PacketSize) -> Result<(), WrapError> {
 
 fn check_hops(route: &[OnionHop]) -> Result<(), WrapError> {
     if (1..=HOPS_MAX).contains(&route.len()) { Ok(()) } else { Err(WrapError::Hops(route.len())) }
+}
+
+fn secret_from(seed: &[u8; 32]) -> StaticSecret {
+    let mut bytes = Zeroizing::new([0; 32]);
+    ChaCha20Rng::from_seed(*seed).fill_bytes(&mut *bytes);
+    StaticSecret::from(*bytes)
+}
+
+fn nodes(route: &[OnionHop]) -> Vec<Node> {
+    let node = |hop: &OnionHop| Node::new(NodeAddressBytes::from_bytes(hop.id.0), hop.key.into());
+    route.iter().map(node).collect()
+}
+
+/// The delays are those of a mix network. Our relays forward each packet at once.
+fn no_delays(route: &[OnionHop]) -> Vec<Delay> {
+    vec![Delay::new_from_nanos(0); route.len()]
+}
+
+/// The last hop is itself the destination, which therefore needs no address.
+fn destination(mark: [u8; 16]) -> Destination {
+    Destination::new(DestinationAddressBytes::from_bytes([0; 32]), mark)
 }
 
 /// Encodes a packet. The library's own function copies byte by byte.

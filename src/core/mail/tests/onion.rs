@@ -1,16 +1,11 @@
 use chacha20::ChaCha20Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
+use curve25519_dalek::constants::EIGHT_TORSION;
 use hmac::{Hmac, KeyInit, Mac};
 use kith_mesh::NodeId;
 use proptest::prelude::*;
 use sha2::Sha256;
 use sphinx_packet::crypto::generate_pseudorandom_bytes;
-use sphinx_packet::header::delays::Delay;
-use sphinx_packet::payload::Payload;
-use sphinx_packet::route::{Destination, DestinationAddressBytes, Node, NodeAddressBytes};
-use sphinx_packet::surb::{SURB, SURBMaterial};
-use sphinx_packet::version::SINGLE_SEED_SURB_VERSION;
-use sphinx_packet::{ProcessedPacketData, SphinxPacket, SphinxPacketBuilder};
 use x25519_dalek::{PublicKey, StaticSecret};
 
 use super::{hex, hop, sha256, unhex, way};
@@ -70,56 +65,6 @@ fn a_text_arrives_over_any_number_of_hops_and_each_learns_only_the_next() {
                     assert!(matches!(&peeled.to, NextStop::Next { id, .. } if *id == next.id));
                 }
                 assert_eq!(seen.last().map(|p| &p.to), Some(&NextStop::Us { text }));
-            }
-        }
-    }
-}
-
-/// A route in the types of the library.
-fn nodes(route: &[OnionHop]) -> Vec<Node> {
-    let node = |hop: &OnionHop| Node::new(NodeAddressBytes::from_bytes(hop.id.0), hop.key.into());
-    route.iter().map(node).collect()
-}
-
-fn delays(hops: u8) -> Vec<Delay> {
-    vec![Delay::new_from_nanos(0); hops.into()]
-}
-
-/// The library makes the same packets from the same secrets, and peels them in the same way.
-#[test]
-fn packets_are_those_of_the_library() {
-    let nobody = Destination::new(DestinationAddressBytes::from_bytes([0; 32]), [0; 16]);
-    for hops in 1..=5 {
-        let (route, secrets) = way(hops);
-        let theirs = SphinxPacketBuilder::new()
-            .with_version(SINGLE_SEED_SURB_VERSION)
-            .with_payload_size(PacketSize::Small.payload_bytes())
-            .with_initial_secret(&secret_behind(9))
-            .build_packet(b"text", &nodes(&route), &nobody, &delays(hops));
-        let mut theirs = theirs.expect("a packet").to_bytes();
-        let mut ours = wrap(b"text", PacketSize::Small, &route, &[9; 32]).expect("fits");
-        for (at, onion) in (1..=hops).zip(&secrets) {
-            // The random bytes in the last slot differ, and with them all slots and MACs.
-            assert_eq!((&ours[..32], &ours[HEADER..]), (&theirs[..32], &theirs[HEADER..]));
-            let packet = SphinxPacket::from_bytes(&ours).expect("a packet");
-            let opened = packet.process(&secret_behind(at)).expect("made for this key");
-            let [one, other] = [&ours, &theirs].map(|packet| peel(packet, &[onion]).expect("ours"));
-            assert_eq!(one.tag, other.tag);
-            match (one.to, other.to, opened.data) {
-                (
-                    NextStop::Next { id, packet: one },
-                    NextStop::Next { id: same, packet: other },
-                    ProcessedPacketData::ForwardHop { next_hop_packet, next_hop_address, .. },
-                ) => {
-                    assert_eq!((id, id.0), (same, next_hop_address.to_bytes()));
-                    assert_eq!(one, next_hop_packet.to_bytes());
-                    (ours, theirs) = (one, other);
-                }
-                (one, other, ProcessedPacketData::FinalHop { payload, .. }) => {
-                    let text = payload.recover_plaintext().expect("unchanged");
-                    assert_eq!((at, &one, &one), (hops, &other, &NextStop::Us { text }));
-                }
-                other => panic!("hop {at}: {:?}", (other.0, other.1)),
             }
         }
     }
@@ -285,32 +230,6 @@ fn a_reply_comes_back_to_the_maker_of_the_block_and_to_nobody_else() {
     }
 }
 
-/// The library makes the same reply blocks from the same secrets. Only the random bytes in the last slot differ, and with
-/// them all slots and MACs.
-#[test]
-fn reply_blocks_are_those_of_the_library() {
-    for hops in 1..=5 {
-        let (route, secrets) = way(hops);
-        let address = Destination::new(DestinationAddressBytes::from_bytes([0; 32]), [7; 16]);
-        let material =
-            SURBMaterial::new(nodes(&route), delays(hops), address, SINGLE_SEED_SURB_VERSION);
-        let theirs = SURB::new_recoverable(secret_behind(9), material).expect("a block");
-        let (theirs, their_key) = (theirs.0.to_bytes(), theirs.1);
-        let (ours, our_key) = reply_block(&route, [7; 16], &[9; 32]).expect("short");
-        assert_eq!((&ours[..32], &ours[HEADER..]), (&theirs[..32], &theirs[HEADER..]));
-        for block in [ours, theirs] {
-            let (_, packet) = reply(&block, b"an answer", PacketSize::Small).expect("fits");
-            let seen = travel(packet, &secrets).expect("arrives");
-            let Some(Peeled { to: NextStop::Reply { mark, sealed }, .. }) = seen.last() else {
-                panic!("a reply")
-            };
-            assert_eq!((*mark, our_key.open(sealed)), ([7; 16], Ok(b"an answer".to_vec())));
-            let sealed = Payload::from_bytes(sealed).expect("long enough");
-            assert_eq!(their_key.recover_plaintext(sealed).expect("unchanged"), b"an answer");
-        }
-    }
-}
-
 #[test]
 fn a_block_shows_its_first_hop_only() {
     let (route, _) = way(4);
@@ -368,7 +287,8 @@ fn nothing_a_hostile_sender_puts_behind_a_right_mac_panics() {
                 let peeled = peel(&forged, &[&secrets[0]]);
                 assert!(matches!(peeled, Ok(_) | Err(PeelError::Malformed)), "byte {at}");
                 taken += usize::from(peeled.is_ok());
-                let flag_or_version = (48..52).contains(&at);
+                // Byte 49 is unused, like the delay.
+                let flag_or_version = [48, 50, 51].contains(&at);
                 let turned = at == 48 && change == 0x03;
                 assert!(peeled.is_err() || !flag_or_version || turned, "byte {at} ^ {change:02x}");
             }
@@ -378,16 +298,32 @@ fn nothing_a_hostile_sender_puts_behind_a_right_mac_panics() {
 }
 
 #[test]
-fn a_point_that_gives_everybody_the_same_secret_is_refused() {
+fn every_point_of_small_order_is_refused_although_its_mac_fits() {
     let (route, secrets) = way(1);
-    for low in [0, 1] {
-        let mut packet = wrap(b"text", PacketSize::Small, &route, &[low; 32]).expect("fits");
-        packet[..32].fill(0);
-        packet[0] = low;
+    // The coordinate -1 is not on the curve. Zero and one have a second form modulo 2^255 - 19.
+    let unreduced = [0xec, 0xed, 0xee].map(|low| {
+        let mut point = [0xff; 32];
+        (point[0], point[31]) = (low, 0x7f);
+        point
+    });
+    let on_curve = EIGHT_TORSION.map(|point| point.to_montgomery().to_bytes());
+    for point in on_curve.into_iter().chain(unreduced) {
+        let mut packet = wrap(b"text", PacketSize::Small, &route, &[9; 32]).expect("fits");
+        packet[..32].copy_from_slice(&point);
         // The MAC is the right one for the secret, which is zero for every node.
         forge(&mut packet, &StaticSecret::from([1; 32]));
-        assert_eq!(peel(&packet, &[&secrets[0]]), Err(PeelError::Mac));
+        assert_eq!(peel(&packet, &[&secrets[0]]), Err(PeelError::Mac), "{}", hex(&point));
     }
+}
+
+/// Nothing behind the MAC may cause a panic, but the library has a debug assertion on this byte.
+#[test]
+fn the_unused_byte_before_the_version_causes_no_panic() {
+    let (route, secrets) = way(1);
+    let mut packet = wrap(b"text", PacketSize::Small, &route, &[9; 32]).expect("fits");
+    packet[49] ^= 1;
+    forge(&mut packet, &secret_behind(1));
+    assert!(peel(&packet, &[&secrets[0]]).is_ok());
 }
 
 /// What a hop can read of a header: the slots after decryption, and the slot that the hop appends.
@@ -472,7 +408,6 @@ const RECORDED_BLOCK: &str = "7638d04176f97ced442a413e0d61ba20c71e5d3ecf5bf7e822
      75b4c094798af177823358940503155da0807e2bd16d779a227f06125f296e94dc57b8a253a33d350bf1a0a22e\
      75321d59c683190ba16c117ca74aae31fb20f889f0ef69ba224c9a7d8a68e0e1d0";
 
-/// Each release must peel the packets of the previous release, and the previous release must peel those of the new one.
 /// This test fails if a dependency changes a byte.
 #[test]
 fn a_packet_is_the_same_as_ever() {
