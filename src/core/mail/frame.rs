@@ -39,8 +39,7 @@ pub enum MailFrame {
     },
     /// The reader has saved these letters, so the mailbox deletes them.
     Fetched { tokens: List<[u8; 16], TOKENS_MAX> },
-    /// A mailbox offers letters to another mailbox of the same reader. Only for nodes that speak
-    /// [`LASTING_MAIL`](kith_mesh::record::LASTING_MAIL).
+    /// A mailbox offers letters to another mailbox of the same reader.
     Offer(TokenList),
     /// The answer to [`MailFrame::Offer`]: the letters that are new to the other mailbox.
     Want(TokenList),

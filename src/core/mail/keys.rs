@@ -224,8 +224,8 @@ impl<K> KeyHistory<K> {
     fn rotate(&mut self, now_ms: u64, steady: bool, make: impl FnOnce(&Self) -> K) -> Rotation {
         let mut turn = Rotation::default();
         let newest = self.newest();
-        // If the clock was set back, the newest key may be from the future. Nodes of version 0.1 refuse such a key, so
-        // it is replaced.
+        // If the clock was set back, the newest key may be from the future.
+        // It would then stay in use for too long, so it is replaced.
         let from_future = newest.made_ms > now_ms.saturating_add(CLOCK_TOLERANCE_MS);
         if from_future || now_ms.saturating_sub(newest.made_ms) >= self.life_ms {
             let key = make(self);

@@ -3,8 +3,9 @@
 //! reader's signed receipt comes.
 //!
 //! PURE: this module opens no socket, reads no clock, touches no disk and draws no random numbers;
-//! seeds, times and loaded data come in from outside. (One exception is in a library: see
-//! [`onion::reply_block`].) It uses the modules `wire` and `mesh`, but none for files or links.
+//! seeds, times and loaded data come in from outside. (One exception is in a library, which pads
+//! the headers of packets with random bytes.) It uses the modules `wire` and `mesh`, but none for
+//! files or links.
 //!
 //! Read in this order: [`LetterId`], [`seal`] (what only the reader can open), [`onion`] (what
 //! relays peel), [`keys`], [`shards`] (letters in fragments), [`order`], [`work`] (the jobs of the
@@ -30,5 +31,5 @@ pub mod work;
 pub use id::{LetterId, ParseLetterIdError};
 
 /// If the clocks of two nodes differ by more than this many milliseconds, people are warned. The nodes still exchange
-/// letters. Only nodes of version 0.1 refuse letters and keys that are dated further in the future than this.
+/// letters.
 pub const CLOCK_TOLERANCE_MS: u64 = 10 * 60 * 1000;

@@ -35,9 +35,6 @@ pub const OVERHEAD_MAX: usize = 4 + 32 + 16 + 1 + 1 + 16 + 32 + 10 + 5 + 2 + 64;
 pub const BODY_BYTES_MAX: usize = PacketSize::Large.room() - OVERHEAD_MAX;
 /// Maximum lifetime of a letter, seconds: 30 days.
 pub const TTL_S_MAX: u32 = 30 * 24 * 60 * 60;
-/// The longest lifetime that a sealed letter states, seconds. Versions before 0.4 refuse longer ones, and no version
-/// uses the value otherwise.
-pub const STATED_TTL_S_MAX: u32 = 7 * 24 * 60 * 60;
 
 const VERSION: u8 = 1;
 const ENC_BYTES: usize = 32;
@@ -50,11 +47,11 @@ const SIG_BYTES: usize = 64;
 /// cannot open it does not know whom to tell. Without a receipt, the sender seals the letter again for the newest keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ContentKind {
-    /// A whole letter.
+    /// A whole letter without a sequence. Only mailboxes have these, stored by versions before 0.4.
     Text,
     /// The reader's answer to letters that it has received.
     Receipt,
-    /// A fragment of a letter, see [`super::shards`].
+    /// A fragment of such a letter, see [`super::shards`].
     Fragment,
     /// A list of letters that their sender has deleted. The reader's node deletes the unread ones.
     Withdrawal,

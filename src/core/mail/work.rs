@@ -82,8 +82,7 @@ pub enum Payload {
 pub enum MailboxReply {
     /// The mailbox has saved the letter.
     Kept,
-    /// The mailbox does not keep the letter: there is no room, or the disk has failed. A third reply would not be
-    /// understood by version 0.1, and the mailbox does not know who the sender is.
+    /// The mailbox does not keep the letter: there is no room, or the disk has failed.
     Full,
 }
 

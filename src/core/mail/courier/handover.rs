@@ -163,7 +163,7 @@ impl Handover {
         let absent = self.held.keys().filter(|reader| !network.queues.is_linked(reader));
         let wanted: BTreeSet<(NodeId, NodeId)> = absent
             .flat_map(|reader| {
-                network.copying_mailboxes(cx, reader).into_iter().map(|peer| (peer, *reader))
+                network.linked_mailboxes(cx, reader).into_iter().map(|peer| (peer, *reader))
             })
             .collect();
         self.offers.retain(|pair, _| wanted.contains(pair));

@@ -9,7 +9,7 @@ use kith_mesh::{NodeId, Time};
 use super::outbox::LetterJob;
 use crate::event::AskId;
 use crate::rows::OutLetter;
-use crate::seal::{STATED_TTL_S_MAX, TTL_S_MAX};
+use crate::seal::TTL_S_MAX;
 use crate::work::SealedPacket;
 use crate::{CLOCK_TOLERANCE_MS, LetterId};
 
@@ -138,7 +138,7 @@ impl OutboxEntry {
         let age_ms = now_ms.checked_sub(self.written_ms);
         let written_ms = now_ms - age_ms.filter(|age_ms| *age_ms <= AGE_MS_MAX).unwrap_or(0);
         let ttl_s = u32::try_from(self.ends_ms.saturating_sub(written_ms) / 1000);
-        (written_ms, ttl_s.unwrap_or(u32::MAX).min(STATED_TTL_S_MAX))
+        (written_ms, ttl_s.unwrap_or(u32::MAX).min(TTL_S_MAX))
     }
 
     /// Until when a receipt is awaited that may be at an absent mailbox, Unix milliseconds: for a second lifetime.

@@ -9,12 +9,11 @@ use std::time::Duration;
 use kith_mesh::access::Access;
 use kith_mesh::low_power::PowerMode;
 use kith_mesh::neighbor_selection::FULL_UP_TO;
-use kith_mesh::record::{Card, LASTING_MAIL, READ_RECEIPTS, WITHDRAWALS};
+use kith_mesh::record::Card;
 use kith_mesh::view::{NodeState, NodeView, View};
 use kith_mesh::{NodeId, Time};
 
 use super::clocks::{difference, in_words};
-use super::notices::Subject;
 use crate::CLOCK_TOLERANCE_MS;
 use crate::keys::MailKeys;
 use crate::onion::OnionHop;
@@ -42,16 +41,10 @@ pub(super) struct MailMember {
     /// Whether the node may be asleep although it counts as alive. In low-power mode, that goes unnoticed for long.
     pub may_sleep: bool,
     low_power: bool,
-    /// Whether the node's version orders letters, keeps them for all members, and copies them to other mailboxes.
-    pub lasting: bool,
     /// Whether the node offers to forward packets.
     pub relay: bool,
     /// Whether the node offers to keep letters for others.
     pub mailbox: bool,
-    /// Whether the node's version understands withdrawals of letters.
-    withdrawals: bool,
-    /// Whether the node's version confirms read receipts.
-    read_receipts: bool,
     card: Arc<Card>,
     /// The keys on the card, once they are needed. Most nodes of a large network are offline and get no letters.
     keys: OnceCell<Option<Box<MailKeys>>>,
@@ -63,25 +56,9 @@ pub(super) struct MailMember {
 }
 
 impl MailMember {
-    /// Parsing the tags is too slow to repeat for every node of every view.
-    fn read_tags(&mut self, card: &Card) {
-        self.low_power = PowerMode::of(card) == PowerMode::Low;
-        self.lasting = card.speaks(LASTING_MAIL);
-        self.withdrawals = card.speaks(WITHDRAWALS);
-        self.read_receipts = card.speaks(READ_RECEIPTS);
-    }
-
     /// The keys on the node's card; None if they cannot be decoded.
     fn keys(&self) -> Option<&MailKeys> {
         self.keys.get_or_init(|| MailKeys::decode(&self.card.keys).ok().map(Box::new)).as_deref()
-    }
-
-    /// Whether the node confirms notices on this subject.
-    pub fn answers(&self, subject: Subject) -> bool {
-        match subject {
-            Subject::Withdrawn => self.withdrawals,
-            Subject::Shown => self.read_receipts,
-        }
     }
 }
 
@@ -136,8 +113,9 @@ impl MailMembers {
             let member = self.all.entry(node.id).or_default();
             let was_there = member.alive && member.keys().is_some();
             let same = member.card.keys == node.card.keys;
+            // Parsing the tags is too slow to repeat for every node of every view.
             if member.card.tags != node.card.tags {
-                member.read_tags(&node.card);
+                member.low_power = PowerMode::of(&node.card) == PowerMode::Low;
             }
             let alive = node.state.is_online() && !self.access.is_outsider(&node.id);
             if !same {
@@ -248,11 +226,6 @@ impl MailMembers {
         Some(self.all.get(id)?.keys()?.onion)
     }
 
-    /// See [`MailMember::lasting`].
-    pub fn is_lasting(&self, id: &NodeId) -> bool {
-        self.all.get(id).is_some_and(|member| member.lasting)
-    }
-
     /// See [`MailMember::may_sleep`].
     pub fn may_sleep(&self, id: &NodeId) -> bool {
         self.all.get(id).is_some_and(|member| member.may_sleep)
@@ -275,8 +248,8 @@ impl MailMembers {
         let mut all: Vec<NodeId> = listed.iter().copied().filter(serves).collect();
         if !listed.is_empty() && is_member(&self.access, reader) {
             let following = self.all.range(*reader..).chain(self.all.range(..*reader));
-            let able = following.filter(|(id, member)| member.lasting && serves(id));
-            all.extend(able.map(|(id, _)| *id).take(STAND_INS).filter(|id| !listed.contains(id)));
+            let able = following.map(|(id, _)| *id).filter(serves);
+            all.extend(able.take(STAND_INS).filter(|id| !listed.contains(id)));
         }
         all
     }

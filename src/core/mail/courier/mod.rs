@@ -360,10 +360,7 @@ impl Courier {
                 self.withdrawals.deleted(cx, &mut self.outbox, *deletion, outcome);
             }
             PendingWrite::Confirmed(write) => {
-                let members = &self.network.members;
-                let answers = members.get(&write.reader).is_some_and(|m| m.answers(Subject::Shown));
-                let saved = self.outbox.confirmation_written(cx, &write, &outcome);
-                if let Some(receipt) = saved.filter(|_| answers) {
+                if let Some(receipt) = self.outbox.confirmation_written(cx, &write, &outcome) {
                     self.inbox.add_receipt(write.reader, receipt, ReceiptStatus::Safe);
                 }
             }

@@ -50,19 +50,10 @@ impl Network {
         linked.filter_map(|id| Some((self.members.clock_ahead_ms(id)?, *id))).collect()
     }
 
-    /// Whether a letter at this mailbox reaches all live mailboxes of the reader that are worth having it: the mailbox
-    /// is alive, and copies letters unless none of the others does.
-    pub fn is_enough(&self, cx: &Context, reader: &NodeId, mailbox: &NodeId) -> bool {
-        let live = self.members.mailboxes(reader, cx.now);
-        live.iter().any(|hop| hop.id == *mailbox)
-            && (self.members.is_lasting(mailbox)
-                || !live.iter().any(|hop| self.members.is_lasting(&hop.id)))
-    }
-
-    /// The linked mailboxes of a reader that accept copies from other mailboxes.
-    pub fn copying_mailboxes(&self, cx: &Context, reader: &NodeId) -> Vec<NodeId> {
+    /// The mailboxes of a reader that this node has a link with.
+    pub fn linked_mailboxes(&self, cx: &Context, reader: &NodeId) -> Vec<NodeId> {
         let live = self.members.mailboxes(reader, cx.now).into_iter().map(|hop| hop.id);
-        live.filter(|id| self.members.is_lasting(id) && self.queues.is_linked(id)).collect()
+        live.filter(|id| self.queues.is_linked(id)).collect()
     }
 
     /// Whether a receipt of this reader would have reached us: the reader is alive, or all its mailboxes are.
@@ -72,7 +63,7 @@ impl Network {
     }
 
     /// Picks one of the reader's live mailboxes at random. The mailbox that has just `failed` is picked only if there is
-    /// no other. Before any has failed, mailboxes that are awake and copy letters are preferred.
+    /// no other. Before any has failed, mailboxes that are awake are preferred.
     pub fn pick_mailbox(
         &self,
         cx: &mut Context,
@@ -80,8 +71,8 @@ impl Network {
         failed: Option<NodeId>,
     ) -> Option<OnionHop> {
         let rank = |hop: &OnionHop| match failed {
-            Some(failed) => (hop.id != failed, true),
-            None => (!self.members.may_sleep(&hop.id), self.members.is_lasting(&hop.id)),
+            Some(failed) => hop.id != failed,
+            None => !self.members.may_sleep(&hop.id),
         };
         let mut there = self.members.mailboxes(reader, cx.now);
         let best = there.iter().map(rank).max()?;

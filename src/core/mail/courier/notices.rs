@@ -113,10 +113,8 @@ impl NoticeQueue {
                 None => AGAIN_NO_WAY,
             };
             node.next = now + wait;
-            let answers = network.members.get(&id).is_some_and(|m| m.answers(self.subject));
-            let is_kept = sent == Some(SentTo::OwnMailbox) && self.subject == Subject::Shown;
-            // A node of an older version does not answer, so it is told only once.
-            if is_kept || sent.is_some() && !answers {
+            // Our own mailbox keeps the notice until the node fetches it.
+            if sent == Some(SentTo::OwnMailbox) && self.subject == Subject::Shown {
                 self.finish(now, &id);
                 due.push(id);
             }
@@ -159,8 +157,6 @@ impl NodeNotices {
         let named = letters.iter().copied();
         let (kind, body) = match subject {
             Subject::Withdrawn => {
-                // Nodes of an older version do not understand withdrawals.
-                network.members.get(&node).filter(|member| member.answers(subject))?;
                 let body = postcard::to_stdvec(&WithdrawnLetters::first_of(named));
                 (ContentKind::Withdrawal, body)
             }

@@ -64,8 +64,8 @@ impl OwnKeys {
         Arc::make_mut(&mut self.ring).rotate_onion(now_ms, &seed);
     }
 
-    /// Shifts the times of all keys by the amount that the clock was set. Other nodes see when our keys were made, and
-    /// version 0.1 refuses keys from the future.
+    /// Shifts the times of all keys by the amount that the clock was set. Other nodes compare their
+    /// clocks with these times.
     pub fn clock_was_set(&mut self, by_ms: i64) {
         Arc::make_mut(&mut self.ring).clock_was_set(by_ms);
         self.changes += 1;

@@ -11,7 +11,7 @@ use super::context::Context;
 use super::network::Network;
 use super::pending_work::CryptoJob;
 use crate::event::Fallback;
-use crate::seal::{ContentKind, STATED_TTL_S_MAX, TTL_S_MAX};
+use crate::seal::{ContentKind, TTL_S_MAX};
 use crate::work::{MailboxDeposit, PacketSpec, Payload};
 use crate::{LetterId, shards};
 
@@ -154,7 +154,7 @@ pub(super) fn send_notice(
         return None;
     }
     let ControlMessage { kind, id, body } = notice;
-    let ttl_s = STATED_TTL_S_MAX;
+    let ttl_s = TTL_S_MAX;
     let what =
         Payload::Letter { reader, to, kind, id, created_ms, ttl_s, body: body.into(), split: None };
     cx.seal(CryptoJob::Receipt, what, parts);

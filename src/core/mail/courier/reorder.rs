@@ -31,7 +31,7 @@ pub(super) struct Arrival {
 }
 
 impl Arrival {
-    /// Versions before 0.4 send no sequence, so their letters are ordered by the time of writing.
+    /// A letter without a sequence is ordered by the time of writing.
     pub fn sequence(&self) -> Sequence {
         let by_time = Sequence { order: self.content.created_ms, after: None };
         self.content.kind.sequence().unwrap_or(by_time)

@@ -84,13 +84,7 @@ impl Withdrawals {
                 (None, LetterState::Read) => Deletion::There,
                 (None, LetterState::Delivered) if !everywhere => Deletion::There,
                 (None, LetterState::Expired | LetterState::Failed) if !everywhere => Deletion::Here,
-                _ if !network
-                    .members
-                    .get(&reader)
-                    .is_some_and(|member| member.answers(Subject::Withdrawn)) =>
-                {
-                    Deletion::There
-                }
+                _ if network.members.get(&reader).is_none() => Deletion::There,
                 _ if self.len() + withdrawals.len() >= NOTICES_MAX => Deletion::There,
                 _ => Deletion::Asked,
             };

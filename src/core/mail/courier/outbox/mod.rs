@@ -35,7 +35,7 @@ const PAUSE: Duration = Duration::from_secs(10);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 /// How long a letter waits before its next try if there was no relay or no room.
 const SOON: Duration = Duration::from_secs(1);
-/// After this time a letter is sent to a mailbox again. Mailboxes before version 0.4 keep a letter for nine days at most.
+/// After this time a letter is sent to a mailbox again, in case the mailbox has lost it.
 const DEPOSIT_AGAIN: Duration = Duration::from_secs(24 * 60 * 60);
 
 pub(super) struct Outbox {
@@ -167,14 +167,10 @@ impl Outbox {
         let (created_ms, ttl_s) = entry.announced_times(now_ms);
         let before = self.letters.before(entry).filter(|_| entry.waited || mailbox.is_some());
         let sequence = Sequence { order: entry.order, after: before.map(Into::into) };
-        let kind = match network.members.is_lasting(&reader) {
-            true => ContentKind::OrderedText(sequence),
-            false => ContentKind::Text,
-        };
         let what = Payload::Letter {
             reader,
             to,
-            kind,
+            kind: ContentKind::OrderedText(sequence),
             id,
             created_ms,
             ttl_s,
@@ -375,14 +371,15 @@ fn final_denial(cx: &Context, entry: &OutboxEntry) -> Option<String> {
     cx.access.is_removed(&entry.letter.reader).then(|| format!("{}{copy}", DenialReason::Removed))
 }
 
-/// Whether no other mailbox needs a letter. If the reader has been online since the deposit and has sent no receipt, it
-/// may have been unable to open the letter, or the receipt may be lost.
+/// Whether a live mailbox has a letter, and so copies it to the others. If the reader has been
+/// online since the deposit and has sent no receipt, it may have been unable to open the letter, or
+/// the receipt may be lost.
 fn is_deposited(cx: &Context, network: &Network, entry: &OutboxEntry) -> bool {
     let reader = &entry.letter.reader;
     entry.deposit.is_some_and(|deposit| {
         deposit.reader_key == network.members.onion_key(reader)
             && cx.now.since(deposit.sealed_at) < DEPOSIT_AGAIN
-            && network.is_enough(cx, reader, &deposit.mailbox)
+            && network.members.mailboxes(reader, cx.now).iter().any(|hop| hop.id == deposit.mailbox)
     })
 }
 

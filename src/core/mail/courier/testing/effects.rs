@@ -38,14 +38,6 @@ impl World {
             Effect::Send { peer, frame } => {
                 let Some(&to) = self.by_id.get(&peer) else { return };
                 self.log(|| format!("n{n} -> n{to}: {}", frame_name(&frame)));
-                let is_new =
-                    matches!(frame, MailFrame::Offer(_) | MailFrame::Want(_) | MailFrame::Copy(_));
-                if is_new && self.old.contains(&to) && !self.old.contains(&n) {
-                    self.broken(format!("n{n} sends n{to} a frame that its version does not know"));
-                }
-                if is_new && self.old.contains(&n) {
-                    return;
-                }
                 self.nodes[n].frames.push((peer, frame.clone()));
                 let delay = self.between(self.weather.delay);
                 let until = self.frames_until.entry((n, to)).or_default();
@@ -55,7 +47,13 @@ impl World {
                 let me = super::id(n);
                 self.over(n, &peer, delay, Event::FromPeer { peer: me, frame });
             }
-            Effect::Seal { job, seal } => {
+            Effect::Seal { job, mut seal } => {
+                if let crate::work::Payload::Letter { kind, .. } = &mut seal.what
+                    && self.unordered
+                    && kind.sequence().is_some()
+                {
+                    *kind = crate::seal::ContentKind::Text;
+                }
                 self.law_wrap(n, &seal);
                 let result = self.with_sealer(n, |sealer| sealer.wrap(&seal));
                 self.log_wrap(n, &seal, &result);

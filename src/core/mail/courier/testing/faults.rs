@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kith_base::wire::bounded::{Blob, List, Text};
-use kith_mesh::record::{CAPABILITIES, Card, LOW_POWER};
+use kith_mesh::record::{Card, LOW_POWER};
 use kith_mesh::view::{LinkView, NodeState, NodeView, View};
 
 use super::{Due, World, id, ms, pair};
@@ -131,8 +131,7 @@ impl World {
 
     pub fn view(&self) -> View {
         let there = self.nodes.iter().enumerate().filter(|(_, node)| node.boot > 0);
-        let capabilities = CAPABILITIES.join(" ");
-        let low_power = format!("{capabilities} {LOW_POWER}");
+        let low_power = format!("slow-heartbeats {LOW_POWER}");
         let mut nodes: Vec<NodeView> = there
             .map(|(n, node)| NodeView {
                 id: id(n),
@@ -143,12 +142,10 @@ impl World {
                     relay: node.policy.relay.volunteer,
                     mailbox: node.policy.relay.mailbox,
                     keys: Blob::new(node.published.clone()).expect("keys fit a card"),
-                    tags: Text::first_of(if self.old.contains(&n) {
-                        ""
-                    } else if self.low_power.contains(&n) {
+                    tags: Text::first_of(if self.low_power.contains(&n) {
                         &low_power
                     } else {
-                        &capabilities
+                        "slow-heartbeats"
                     }),
                     ..Card::default()
                 }),

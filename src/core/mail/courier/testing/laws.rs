@@ -32,11 +32,6 @@ impl World {
     /// and none may be an end of the route.
     pub(super) fn law_wrap(&mut self, n: usize, wrap: &SealJob) {
         let Payload::Letter { reader, id: letter, .. } = &wrap.what else { return };
-        let is_new = matches!(wrap.what, Payload::Letter { kind, ttl_s, .. }
-            if kind.sequence().is_some() || ttl_s > 7 * 24 * 3600);
-        if is_new && self.by_id.get(reader).is_some_and(|to| self.old.contains(to)) {
-            self.broken(format!("n{n} seals {letter:?} in a form that its reader refuses"));
-        }
         let mut used: BTreeMap<NodeId, usize> = BTreeMap::new();
         let mut tokens = Vec::new();
         for part in &wrap.parts {

@@ -227,8 +227,8 @@ pub struct World {
     pub members: Option<Arc<Roster>>,
     pub laws: Laws,
     pub replay: String,
-    /// Nodes of an older version, which knows no withdrawals, order or copies, and does not confirm read receipts.
-    pub old: BTreeSet<usize>,
+    /// Whether letters are sealed without a sequence, as mailboxes stored them before version 0.4.
+    pub unordered: bool,
     /// The nodes that are in low-power mode.
     pub low_power: BTreeSet<usize>,
     pub links: BTreeMap<(usize, usize), u64>,
@@ -295,7 +295,7 @@ impl World {
             members: None,
             laws: Laws::default(),
             replay: String::new(),
-            old: BTreeSet::new(),
+            unordered: false,
             low_power: BTreeSet::new(),
             links: BTreeMap::new(),
             frames_until: BTreeMap::new(),

@@ -255,19 +255,38 @@ fn a_late_receipt_corrects_an_expired_letter() {
 }
 
 #[test]
-fn older_versions_work_as_reader_and_as_mailbox() {
-    for old in [READER, 2] {
-        let mut w = household(4);
-        w.old.insert(old);
-        only(&mut w, &[]);
-        only(&mut w, &[0, 1, 2, 3]);
+fn a_letter_that_a_mailbox_stored_without_a_sequence_arrives() {
+    for body in [b"hello".to_vec(), vec![7; 40_000]] {
+        let mut w = household(3);
         only(&mut w, &[SENDER, 2]);
-        let letter = hello(&mut w);
-        only(&mut w, &[SENDER, 2, 3]);
-        assert_eq!([2, 3].map(|n| w.nodes[n].disk.kept_count()), [1, 1]);
+        w.unordered = true;
+        let letter = write(&mut w, SENDER, draft(READER, &body));
+        assert_eq!(state(&w, letter), LetterState::Stored);
+        only(&mut w, &[]);
+        w.unordered = false;
         only(&mut w, &[READER, 2]);
+        assert!(has_come(&w, letter));
         only(&mut w, &[SENDER, 2]);
         assert_eq!(state(&w, letter), LetterState::Delivered);
+    }
+}
+
+/// A node that is not upgraded yet counts as offline, with the card that the others have stored.
+#[test]
+fn a_letter_arrives_once_while_the_nodes_come_back_one_at_a_time() {
+    for [first, second, third] in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]]
+    {
+        let mut w = household(3);
+        only(&mut w, &[SENDER, 2]);
+        let stored = hello(&mut w);
+        only(&mut w, &[SENDER]);
+        let queued = hello(&mut w);
+        only(&mut w, &[]);
+        only(&mut w, &[first]);
+        only(&mut w, &[first, second]);
+        only(&mut w, &[first, second, third]);
+        assert_eq!([stored, queued].map(|letter| state(&w, letter)), [LetterState::Delivered; 2]);
+        assert_eq!(w.nodes[READER].disk.came.len(), 2);
     }
 }
 

@@ -434,21 +434,6 @@ fn many_read_letters_need_few_receipts() {
 }
 
 #[test]
-fn a_node_of_an_older_version_gets_a_read_receipt_once() {
-    let mut w = World::new(5, 5, policy());
-    w.old.insert(0);
-    w.start_all();
-    let ask = w.letter(0, 1, b"hello");
-    w.run_for(secs(2));
-    let letter = taken(&w, 0, ask);
-    let sealed = w.nodes[1].sealed.len();
-    w.give(1, Event::Shown(vec![(id(0), letter)]));
-    w.run_for(secs(3600));
-    assert_eq!(w.nodes[0].disk.sent[&letter].0.state, LetterState::Read);
-    assert_eq!(w.nodes[1].sealed.len(), sealed + 1);
-}
-
-#[test]
 fn a_reader_that_is_back_is_served_at_once() {
     let mut w = world(6, 15);
     w.crash(1, ms(50));

@@ -85,7 +85,7 @@ fn a_letter_in_a_mailbox_is_withdrawn_also_by_a_sender_that_is_killed() {
 }
 
 #[test]
-fn requests_are_repeated_until_they_are_confirmed_and_never_sent_to_older_versions() {
+fn requests_are_repeated_until_they_are_confirmed() {
     let mut w = world(5, 4);
     let ask = w.letter(0, 1, b"hello");
     w.run_for(secs(2));
@@ -97,16 +97,6 @@ fn requests_are_repeated_until_they_are_confirmed_and_never_sent_to_older_versio
     w.weather.loss_permille = 0;
     w.run_for(secs(600));
     assert!(!is_with_reader(&w, letter));
-
-    let mut w = World::new(5, 5, policy());
-    w.old.insert(1);
-    w.start_all();
-    let ask = w.letter(0, 1, b"hello");
-    w.run_for(secs(2));
-    let letter = taken(&w, 0, ask);
-    assert_eq!(delete(&mut w, &[letter], true), Ok(vec![Deletion::There]));
-    w.run_for(secs(5));
-    assert!(is_with_reader(&w, letter));
 }
 
 #[test]
