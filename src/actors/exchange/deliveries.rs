@@ -15,7 +15,7 @@ use kith_pieces::deliveries::{
     DeliveryRow, DeliveryState, SentFile,
 };
 use kith_pieces::event::{DownloadError, Effect, Event};
-use kith_pieces::frame::{FilePart, PieceFrame};
+use kith_pieces::frame::PieceFrame;
 use kith_store::pieces::{FileInfo, PieceStore, Rehashed, Spool, is_in_holding_area};
 use kith_store::unix_ms;
 use tokio::sync::oneshot;
@@ -134,12 +134,8 @@ impl Exchange {
             PieceFrame::Have { file, wants: true, .. } => {
                 self.with_deliveries(ctx, |all, out| all.peer_wants(now, peer, *file, out));
             }
-            PieceFrame::Have { file, held, .. } => {
-                let known = (held, self.bytes_given(&peer, file));
-                self.with_deliveries(ctx, |all, out| all.peer_rests(now, peer, *file, known, out));
-            }
-            PieceFrame::Ask { file, part: FilePart::Piece(piece), .. } => {
-                self.deliveries.peer_requests(peer, *file, *piece);
+            PieceFrame::Have { file, .. } => {
+                self.with_deliveries(ctx, |all, out| all.peer_rests(now, peer, *file, out));
             }
             PieceFrame::Offers(offers) => {
                 let store = self.place.store.clone();
@@ -340,12 +336,7 @@ impl Handler<FilesSent> for Exchange {
         let served = |info: &FileInfo| store.is_whole(&info.file) && info.audience.admits(&to);
         let files = files.iter().filter_map(|file| store.info(file)).filter(served);
         let files = files
-            .map(|FileInfo { file, name, bytes, pieces, .. }| SentFile {
-                file,
-                name,
-                bytes,
-                pieces,
-            })
+            .map(|FileInfo { file, name, bytes, .. }| SentFile { file, name, bytes })
             .collect();
         let (tell, told) = oneshot::channel();
         self.delivery_work.savers.push(tell);

@@ -55,11 +55,11 @@ pub enum PieceFrame {
         /// Some of the known holders; empty if none is known.
         holdings: List<SignedHolding, 64>,
     },
-    /// Whether the files that were sent to the receiver can be downloaded. Needs the capability `deliveries`.
+    /// Whether the files that were sent to the receiver can be downloaded.
     Offers(List<FileOffer, STATEMENTS_MAX>),
-    /// What has become of the files that the receiver has sent. Needs the capability `deliveries`.
+    /// What has become of the files that the receiver has sent.
     Receipts(List<FileReceipt, STATEMENTS_MAX>),
-    /// Whether those files are in the holding area. Needs the capability `holds`.
+    /// Whether those files are in the holding area.
     Holds(List<FileHold, STATEMENTS_MAX>),
 }
 

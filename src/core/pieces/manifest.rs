@@ -26,7 +26,7 @@
 //! # What was left out
 //! A directory can contain links, sockets and other things that a manifest cannot describe. For each of them, the
 //! manifest has an empty directory below [`LEFT_OUT`] with a name that says what is missing. People are shown up to 16
-//! of these names. Older versions of kith create these directories on disk, so people see the names there as well.
+//! of these names.
 //!
 //! # Rules
 //! Every [`Manifest`], made here or received, follows these rules, so the same content always has the same manifest and

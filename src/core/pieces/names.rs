@@ -15,11 +15,10 @@
 //!   `makefile`. Some disks treat these as one name. So code that writes files must make sure that no two entries lead
 //!   to the same file: it creates files only where none exists, or compares the files that it opens.
 //!
-//! Every node checks these rules and refuses the whole manifest if one name breaks a rule. So the rules cannot be
-//! relaxed: older nodes would refuse the new manifests. Linux allows many names that break them. [`portable`] writes
-//! such a name with stand-ins: the private character U+F000 + b stands for the byte b, as in Cygwin and SMB clients.
-//! [`real`] returns the name on disk. An older node that does not know stand-ins keeps them in the name of the file.
-//! The content of the file is the same.
+//! Every node checks these rules and refuses the whole manifest if one name breaks a rule. Linux
+//! allows many names that break them. [`portable`] writes such a name with stand-ins: the private
+//! character U+F000 + b stands for the byte b, as in Cygwin and SMB clients. [`real`] returns the
+//! name on disk.
 
 use std::borrow::Cow;
 

@@ -56,10 +56,9 @@ pub struct Hints {
 
 /// The fields of a ticket, as they are encoded.
 ///
-/// Older versions know only these fields. So the attributes are encoded as one more holder. The id of this holder is
+/// Released tickets have only these fields. So the attributes are encoded as one more holder. The id of this holder is
 /// the hash of the attributes. Its address leads nowhere: it contains the length of the attributes, and the port is 0.
-/// The sender of a private file is the last holder, at [`PRIVATE`]. Older versions take it for an ordinary holder whose
-/// address cannot be dialled, and find it by its id.
+/// The sender of a private file is the last holder, at [`PRIVATE`].
 #[derive(Serialize, Deserialize)]
 struct Fields {
     file: FileId,

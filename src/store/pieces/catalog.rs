@@ -28,8 +28,7 @@ pub const PIECES_FILE: &str = "pieces.redb";
 const FILES: Table = TableDefinition::new("pieces.files.1");
 /// Key: a file id. Value: the raw manifest. The table also has the encoded [`Attributes`] of files. Their key is the
 /// file id followed by [`ATTRIBUTES`]. Likewise, it has the [`Audience`] of each private file under [`AUDIENCE`],
-/// the records of deliveries under [`DELIVERY`], and the [`QUEUE`]. Older versions never look up such keys, whereas a
-/// new table would make them set the database aside.
+/// the records of deliveries under [`DELIVERY`], and the [`QUEUE`].
 const MANIFESTS: Table = TableDefinition::new("pieces.manifests.1");
 /// Raw bytes of a [`Bitmap`]; only for unfinished downloads.
 const BITMAPS: Table = TableDefinition::new("pieces.bitmaps.1");

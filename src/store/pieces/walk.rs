@@ -100,8 +100,8 @@ impl LeftOut {
         }
     }
 
-    /// A copy that also lists these links as left out, for the notes in the manifest. Version 0.1 reads only the
-    /// manifest, which cannot describe links.
+    /// A copy that also lists these links as left out, for the notes in the manifest. The file's id
+    /// depends on these notes.
     pub fn and_links(&self, links: &[SymbolicLink]) -> LeftOut {
         let mut all = self.clone();
         for link in links {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kith_actors::messages::{DeliveriesWanted, DeliveryFilter, FilesSent, LetterWanted};
 use kith_mail::LetterId;
 use kith_mail::rows::{LetterState, OutLetter};
-use kith_mesh::record::{DELIVERIES, HOLDS, LIST_TAG};
+use kith_mesh::record::LIST_TAG;
 use kith_pieces::FileId;
 use kith_pieces::deliveries::{DeliveryDirection, DeliveryOutcome, DeliveryRow, HoldingState};
 use kith_pieces::ticket::Ticket;
@@ -71,8 +71,8 @@ pub(super) async fn list(
         let to = recipients.get(&key.peer);
         let message = LetterId(key.message);
         let node = recipients.view.node(&key.peer);
-        let holds =
-            node.is_some_and(|node| node.card.speaks(HOLDS) && node.card.tag(LIST_TAG).is_some());
+        // Only devices with a member list fetch into a holding area.
+        let holds = node.is_some_and(|node| node.card.tag(LIST_TAG).is_some());
         let hold = record.hold.filter(|hold| to.online || *hold != HoldingState::Fetching);
         let hold = hold.and_then(|hold| holding::describe(hold, &to.name));
         let (state, why) = match DeliveryState::from(*state) {
@@ -85,9 +85,7 @@ pub(super) async fn list(
                     let found = ask("courier", &context.services.letter, LetterWanted(message));
                     entry.insert(done("cannot read a sent message", found.await?)?);
                 }
-
-                let confirms = node.is_none_or(|node| node.card.speaks(DELIVERIES));
-                why_waiting(letters.get(&message).and_then(Option::as_ref), &to, confirms)
+                why_waiting(letters.get(&message).and_then(Option::as_ref), &to)
             }
             DeliveryState::Failed => {
                 let why = match (record.outcome, record.obstacle.filter(|_| !record.is_held())) {
@@ -144,13 +142,8 @@ fn mark_superseded(files: &mut [Delivery], shared: &BTreeSet<FileId>) {
     }
 }
 
-/// The state of a file that nobody has asked for. It has failed if its message never arrives. `confirms`: whether the
-/// recipient's version sends receipts.
-fn why_waiting(
-    letter: Option<&OutLetter>,
-    to: &OtherEnd,
-    confirms: bool,
-) -> (DeliveryState, String) {
+/// The state of a file that nobody has asked for. It has failed if its message never arrives.
+fn why_waiting(letter: Option<&OutLetter>, to: &OtherEnd) -> (DeliveryState, String) {
     let name = &to.name;
     let why = match letter.map(|letter| letter.state) {
         Some(LetterState::Expired) => {
@@ -161,7 +154,6 @@ fn why_waiting(
             return (DeliveryState::Failed, format!("the message to {name} has failed: {why}"));
         }
         _ if !to.online => format!("{name} is offline"),
-        _ if !confirms => format!("{name} has an older version, which sends no receipts for files"),
         Some(state) if !state.is_over() => "the message is on its way".into(),
         _ => format!("{name} has not downloaded the file yet"),
     };

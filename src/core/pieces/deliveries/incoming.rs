@@ -109,21 +109,8 @@ impl Deliveries {
             }
             keys.push(key);
         }
-        if let Some(link) = self.links.get_mut(&peer).filter(|link| !link.greeted) {
-            link.unanswered.extend(&keys);
-            link.unanswered.retain(|key| self.ledger.get(key).is_some());
-        }
-        self.answer_offers(peer, &keys, out);
-    }
-
-    pub(super) fn answer_offers(
-        &self,
-        peer: NodeId,
-        keys: &[DeliveryKey],
-        out: &mut Vec<DeliveryEffect>,
-    ) {
-        self.send_receipts(peer, keys, out);
-        self.send_holds(peer, keys, out);
+        self.send_receipts(peer, &keys, out);
+        self.send_holds(peer, &keys, out);
     }
 
     pub(super) fn send_holds(
@@ -132,7 +119,7 @@ impl Deliveries {
         keys: &[DeliveryKey],
         out: &mut Vec<DeliveryEffect>,
     ) {
-        if !self.can_tell(&peer) || !self.understands_holds(&peer) {
+        if !self.links.contains_key(&peer) {
             return;
         }
         let holds = Vec::from_iter(keys.iter().filter_map(|key| {
@@ -151,12 +138,12 @@ impl Deliveries {
             Some(FileReceipt { message: key.message, file: key.file, outcome })
         };
         let receipts: Vec<FileReceipt> = keys.iter().filter_map(receipt).collect();
-        if self.can_tell(&peer) {
+        if self.links.contains_key(&peer) {
             for receipts in receipts.chunks(STATEMENTS_MAX) {
                 let frame = PieceFrame::Receipts(List::first_of(receipts.iter().copied()));
                 out.push(DeliveryEffect::Send { peer, frame });
             }
-        } else if !receipts.is_empty() && super::speaks(&self.view, &peer) {
+        } else if !receipts.is_empty() && self.lacks_link(&peer) {
             // The sender repeats its offers on the new link.
             out.push(DeliveryEffect::NeedLink(peer));
         }

@@ -25,7 +25,6 @@ use std::sync::Arc;
 pub use holding_area::{HoldPlan, HoldingArea, InboxTicket, LocalCopy};
 pub use incoming::{AutomaticDownload, DownloadOrigin, SentBy};
 use kith_mesh::NodeId;
-use kith_mesh::record::{DELIVERIES, HOLDS};
 use kith_mesh::token_bucket::TokenBucket;
 use kith_mesh::view::{NodeState, View};
 pub use outgoing::SentFile;
@@ -36,9 +35,9 @@ pub use record::{
 
 use self::incoming::Attempt;
 use self::ledger::Ledger;
+use super::FileId;
 use super::event::TransferId;
 use super::frame::PieceFrame;
-use super::{Bitmap, FileId};
 
 /// Maximum number of offers or receipts in one frame.
 pub const STATEMENTS_MAX: usize = 256;
@@ -72,14 +71,10 @@ pub enum DeliveryEffect {
 
 #[derive(Debug)]
 struct LinkedPeer {
-    /// Whether the open offers were sent on this link.
-    greeted: bool,
     /// The sent files that the peer is downloading.
     wants: BTreeSet<FileId>,
     /// The sent files that the peer gets an offer for after their next check.
     owed: BTreeSet<FileId>,
-    /// Its offers that came before it was known to be online.
-    unanswered: BTreeSet<DeliveryKey>,
     /// The budget for the peer's offers and receipts, each of which may cause a write.
     budget: TokenBucket,
 }
@@ -89,8 +84,6 @@ pub struct Deliveries {
     ledger: Ledger,
     view: Arc<View>,
     links: BTreeMap<NodeId, LinkedPeer>,
-    /// The pieces of sent files that recipients without receipts have requested.
-    requested: BTreeMap<(NodeId, FileId), Bitmap>,
     /// The running downloads.
     attempts: BTreeMap<TransferId, Attempt>,
 }
@@ -113,7 +106,6 @@ impl Deliveries {
             ledger,
             view: Arc::new(View::nothing()),
             links: BTreeMap::new(),
-            requested: BTreeMap::new(),
             attempts: BTreeMap::new(),
         }
     }
@@ -121,44 +113,31 @@ impl Deliveries {
     /// A link is up, or has replaced another.
     pub fn link_up(&mut self, peer: NodeId, out: &mut Vec<DeliveryEffect>) {
         let link = LinkedPeer {
-            greeted: false,
             wants: BTreeSet::new(),
             owed: BTreeSet::new(),
-            unanswered: BTreeSet::new(),
             budget: TokenBucket::new(10_000, 100),
         };
         self.links.insert(peer, link);
-        self.greet(peer, out);
+        self.repeat_offers(peer, out);
     }
 
     pub fn link_down(&mut self, peer: &NodeId) {
         self.links.remove(peer);
     }
 
-    /// The graph has changed. It says which nodes are online, and which understand offers and receipts.
+    /// The graph has changed. A recipient that has come online needs a link for its offers.
     pub fn graph_changed(&mut self, view: Arc<View>, out: &mut Vec<DeliveryEffect>) {
         let before = std::mem::replace(&mut self.view, Arc::clone(&view));
-        for node in view.alive() {
-            if self.links.contains_key(&node.id) {
-                self.greet(node.id, out);
-            } else if self.awaits_receipt(node.id)
-                && !speaks(&before, &node.id)
-                && speaks(&view, &node.id)
-            {
-                out.push(DeliveryEffect::NeedLink(node.id));
+        for id in view.alive().map(|node| node.id) {
+            if self.lacks_link(&id) && self.awaits_receipt(id) && !is_alive(&before, &id) {
+                out.push(DeliveryEffect::NeedLink(id));
             }
         }
     }
 
-    /// Whether offers and receipts can be sent to a peer now.
-    fn can_tell(&self, peer: &NodeId) -> bool {
-        // A linked peer is suspect for a while whenever another node loses its link to it.
-        let node = self.view.node(peer).filter(|node| node.state.is_online());
-        self.links.contains_key(peer) && node.is_some_and(|node| node.card.speaks(DELIVERIES))
-    }
-
-    fn understands_holds(&self, peer: &NodeId) -> bool {
-        self.view.node(peer).is_some_and(|node| node.card.speaks(HOLDS))
+    /// Whether a node is online, but this node has no link with it.
+    fn lacks_link(&self, peer: &NodeId) -> bool {
+        !self.links.contains_key(peer) && is_alive(&self.view, peer)
     }
 
     /// The deliveries, in the order of their keys. `with`: only those to and from this node.
@@ -211,7 +190,6 @@ fn is_expired(record: &DeliveryRecord, unix_ms: u64) -> bool {
     !record.is_open() && unix_ms.saturating_sub(record.at_ms) > KEPT_MS
 }
 
-/// Whether a node is online and understands offers and receipts.
-fn speaks(view: &View, id: &NodeId) -> bool {
-    view.node(id).is_some_and(|node| node.state == NodeState::Alive && node.card.speaks(DELIVERIES))
+fn is_alive(view: &View, id: &NodeId) -> bool {
+    view.node(id).is_some_and(|node| node.state == NodeState::Alive)
 }

@@ -10,8 +10,8 @@ use super::{
     Deliveries, DeliveryDirection, DeliveryEffect, DeliveryKey, DeliveryObstacle, DeliveryOutcome,
     DeliveryRecord, FileHold, FileOffer, FileReceipt, MessageId, STATEMENTS_MAX,
 };
-use crate::frame::{HeldPieces, PieceFrame};
-use crate::{Audience, Bitmap, FileId};
+use crate::frame::PieceFrame;
+use crate::{Audience, FileId};
 
 /// Maximum number of offers that are repeated on a new link, newest first.
 const REPEATED_MAX: usize = 4096;
@@ -22,7 +22,6 @@ pub struct SentFile {
     pub file: FileId,
     pub name: String,
     pub bytes: u64,
-    pub pieces: u32,
 }
 
 fn outgoing(peer: NodeId, file: FileId, message: MessageId) -> DeliveryKey {
@@ -40,31 +39,21 @@ impl Deliveries {
         out: &mut Vec<DeliveryEffect>,
     ) {
         let mut keys = Vec::new();
-        for SentFile { file, name, bytes, pieces } in files {
+        for SentFile { file, name, bytes } in files {
             let key = outgoing(to, file, message);
-            let record = DeliveryRecord { at_ms, name, bytes, pieces, ..DeliveryRecord::default() };
+            let record = DeliveryRecord { at_ms, name, bytes, ..DeliveryRecord::default() };
             self.ledger.add(key, record);
             keys.push(key);
         }
         // The recipient fetches only what was offered.
-        if !keys.is_empty()
-            && !self.links.contains_key(&to)
-            && super::speaks(&self.view, &to)
-            && self.understands_holds(&to)
-        {
+        if !keys.is_empty() && self.lacks_link(&to) {
             out.push(DeliveryEffect::NeedLink(to));
         }
         self.offer_checked(to, keys, out);
     }
 
-    /// Repeats the open offers on a link, as soon as the peer is known to understand them.
-    pub(super) fn greet(&mut self, peer: NodeId, out: &mut Vec<DeliveryEffect>) {
-        let can_tell = self.can_tell(&peer);
-        let link = self.links.get_mut(&peer).filter(|link| can_tell && !link.greeted);
-        let Some(link) = link else { return };
-        link.greeted = true;
-        let unanswered = Vec::from_iter(std::mem::take(&mut link.unanswered));
-        self.answer_offers(peer, &unanswered, out);
+    /// Repeats the open offers on a new link.
+    pub(super) fn repeat_offers(&mut self, peer: NodeId, out: &mut Vec<DeliveryEffect>) {
         let open =
             self.ledger.of_peer(DeliveryDirection::Outgoing, peer).filter(|(_, r)| r.is_open());
         let mut open: Vec<_> = open.map(|(key, record)| (Reverse(record.at_ms), *key)).collect();
@@ -92,7 +81,7 @@ impl Deliveries {
     }
 
     fn offer(&self, peer: NodeId, keys: &[DeliveryKey], out: &mut Vec<DeliveryEffect>) {
-        if !self.can_tell(&peer) {
+        if !self.links.contains_key(&peer) {
             return;
         }
         let offer = |key: &DeliveryKey| {
@@ -178,51 +167,20 @@ impl Deliveries {
         self.offer_checked(peer, keys, out);
     }
 
-    pub fn peer_requests(&mut self, peer: NodeId, file: FileId, piece: u32) {
-        let mut sent = self.ledger.of_file(DeliveryDirection::Outgoing, peer, file);
-        let open = sent.find(|(_, record)| record.is_open());
-        let Some(pieces) = open.map(|(_, record)| record.pieces) else { return };
-        if piece < pieces && !self.can_tell(&peer) {
-            self.requested
-                .entry((peer, file))
-                .or_insert_with(|| Bitmap::none(pieces))
-                .insert(piece);
-        }
-    }
-
-    /// A peer has said that it is not downloading a file. `given`: the bytes of the file that were sent to the peer.
+    /// A peer has said that it is not downloading a file.
     pub fn peer_rests(
         &mut self,
         now: Time,
         peer: NodeId,
         file: FileId,
-        (held, given): (&HeldPieces, u64),
         out: &mut Vec<DeliveryEffect>,
     ) {
         let keys = self.open_keys(peer, file);
         let Some(link) = self.links.get_mut(&peer) else { return };
-        let wanted = link.wants.remove(&file);
-        if !link.budget.take(now, 1) {
-            return;
-        }
-        if self.can_tell(&peer) {
+        link.wants.remove(&file);
+        if link.budget.take(now, 1) {
             // This asks for the receipt, in case it was lost.
-            return self.offer_checked(peer, keys, out);
-        }
-        // Version 0.3 and older send no receipts, and do not admit to holding a private file. They have it if they
-        // stop asking after they were sent every piece.
-        let requested = self.requested.get(&(peer, file)).map_or(0, Bitmap::count);
-        let mut received = false;
-        for key in &keys {
-            received |= self.ledger.update(key, |record| {
-                let all_sent = requested == record.pieces && given > record.bytes;
-                if *held == HeldPieces::All || wanted && all_sent {
-                    record.outcome = Some(DeliveryOutcome::Received);
-                }
-            });
-        }
-        if received {
-            self.requested.remove(&(peer, file));
+            self.offer_checked(peer, keys, out);
         }
     }
 

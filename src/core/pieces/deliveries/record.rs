@@ -118,9 +118,9 @@ pub struct DeliveryRecord {
     pub name: String,
     /// At the sender: bytes of the file.
     pub bytes: u64,
-    /// At the sender: pieces of the file.
+    /// Unused. It keeps its place in the stored record.
     pub pieces: u32,
-    /// At the recipient: whether the sender has offered the file. Version 0.3 and older never do.
+    /// At the recipient: whether the sender has offered the file.
     pub offered: bool,
     /// At the recipient: whether a download for this delivery has begun and not ended.
     pub receiving: bool,
@@ -128,8 +128,7 @@ pub struct DeliveryRecord {
     pub refused: bool,
     /// At the recipient: why the last download failed. Hostile text until it is escaped.
     pub problem: String,
-    /// What the recipient said last about its holding area. It is stored apart from the rest, which
-    /// older versions read.
+    /// What the recipient said last about its holding area. It is stored apart from the rest.
     #[serde(skip)]
     pub hold: Option<HoldingState>,
 }

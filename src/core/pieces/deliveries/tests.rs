@@ -5,7 +5,7 @@ mod holding_area;
 use std::time::Duration;
 
 use DeliveryState::{Failed, Received, Transferring, Waiting};
-use kith_base::wire::bounded::{List, Text};
+use kith_base::wire::bounded::List;
 use kith_mesh::Time;
 use kith_mesh::record::Card;
 use kith_mesh::view::NodeView;
@@ -14,7 +14,6 @@ use super::incoming::{PATIENCE, PATIENCE_WITH_OFFER};
 use super::ledger::RECORDS_MAX;
 use super::*;
 use crate::Audience;
-use crate::frame::HeldPieces;
 use crate::rows::{Bottleneck, TransferPhase, TransferRow};
 
 const SENDER: NodeId = NodeId([1; 32]);
@@ -22,9 +21,8 @@ const RECIPIENT: NodeId = NodeId([2; 32]);
 const FILE: FileId = FileId([7; 32]);
 const NOW: Time = Time(0);
 
-fn view(current: bool) -> Arc<View> {
-    let tags = Text::first_of(if current { DELIVERIES } else { "" });
-    let card = Arc::new(Card { tags, ..Card::default() });
+fn view() -> Arc<View> {
+    let card = Arc::new(Card::default());
     let node = |id| NodeView { id, state: NodeState::Alive, since_ms: 0, card: Arc::clone(&card) };
     Arc::new(View { nodes: vec![node(SENDER), node(RECIPIENT)], ..View::nothing() })
 }
@@ -64,20 +62,20 @@ struct Pair {
 }
 
 impl Pair {
-    fn linked(current: bool) -> Pair {
+    fn linked() -> Pair {
         let end = || Deliveries::new(BTreeMap::new(), |_, _| false);
         let mut pair =
             Pair { sender: end(), recipient: end(), disk: None, frames: 0, given_up: Vec::new() };
-        pair.link(current);
+        pair.link();
         pair
     }
 
-    fn link(&mut self, current: bool) {
+    fn link(&mut self) {
         let mut out = Vec::new();
         self.recipient.link_up(SENDER, &mut out);
-        self.recipient.graph_changed(view(current), &mut out);
+        self.recipient.graph_changed(view(), &mut out);
         self.sender.link_up(RECIPIENT, &mut out);
-        self.sender.graph_changed(view(current), &mut out);
+        self.sender.graph_changed(view(), &mut out);
         self.run(out);
     }
 
@@ -111,7 +109,7 @@ impl Pair {
     }
 
     fn send(&mut self, message: u8) {
-        let file = SentFile { file: FILE, name: "cv.txt".into(), bytes: 20, pieces: 2 };
+        let file = SentFile { file: FILE, name: "cv.txt".into(), bytes: 20 };
         let mut out = Vec::new();
         self.sender.sent(0, RECIPIENT, [message; 16], vec![file], &mut out);
         self.run(out);
@@ -132,7 +130,7 @@ impl Pair {
         let mut out = Vec::new();
         self.recipient.transfers_changed(NOW + after, &[&row(phase, bottleneck)], &mut out);
         if phase.is_over() {
-            self.sender.peer_rests(NOW, RECIPIENT, FILE, (&HeldPieces::Nothing, 0), &mut out);
+            self.sender.peer_rests(NOW, RECIPIENT, FILE, &mut out);
         }
         self.run(out);
     }
@@ -154,7 +152,7 @@ impl Pair {
 
 #[test]
 fn a_file_is_received_only_when_its_download_is_done_and_waits_again_if_it_is_sent_again() {
-    let mut pair = Pair::linked(true);
+    let mut pair = Pair::linked();
     pair.send(1);
     assert_eq!(pair.states(), [Waiting; 2]);
     pair.receive(1);
@@ -171,8 +169,8 @@ fn a_file_is_received_only_when_its_download_is_done_and_waits_again_if_it_is_se
 
 #[test]
 fn offers_and_receipts_reach_a_linked_peer_that_is_suspect() {
-    let mut pair = Pair::linked(true);
-    let mut suspect = View::clone(&view(true));
+    let mut pair = Pair::linked();
+    let mut suspect = View::clone(&view());
     for node in &mut suspect.nodes {
         node.state = NodeState::Suspect;
     }
@@ -188,22 +186,22 @@ fn offers_and_receipts_reach_a_linked_peer_that_is_suspect() {
 
 #[test]
 fn a_receipt_survives_a_crash_of_both_ends() {
-    let mut pair = Pair::linked(true);
+    let mut pair = Pair::linked();
     pair.send(1);
     pair.receive(1);
     pair.sender = restarted(&mut pair.sender, false);
     pair.recipient = restarted(&mut pair.recipient, true);
     assert_eq!(pair.states(), [Waiting, Received]);
-    pair.link(true);
+    pair.link();
     assert_eq!(pair.states(), [Received; 2]);
     let frames = pair.frames;
-    pair.link(true);
+    pair.link();
     assert_eq!(pair.frames, frames, "a settled delivery causes no traffic");
 }
 
 #[test]
 fn an_obstacle_ends_the_download_and_may_pass() {
-    let mut pair = Pair::linked(true);
+    let mut pair = Pair::linked();
     pair.send(1);
     pair.disk = Some(DeliveryObstacle::Missing);
     pair.receive(1);
@@ -221,12 +219,12 @@ fn an_obstacle_ends_the_download_and_may_pass() {
 
 #[test]
 fn a_resumed_download_gives_up_too_and_a_plain_get_never_does() {
-    let mut pair = Pair::linked(true);
+    let mut pair = Pair::linked();
     pair.send(1);
     pair.receive(1);
     pair.recipient = restarted(&mut pair.recipient, false);
     pair.disk = Some(DeliveryObstacle::Changed);
-    pair.link(true);
+    pair.link();
     pair.begin(DownloadOrigin::Resumed);
     pair.starve(Duration::ZERO);
     assert_eq!(pair.given_up, [DeliveryObstacle::Changed.as_str()]);
@@ -238,7 +236,7 @@ fn a_resumed_download_gives_up_too_and_a_plain_get_never_does() {
 
 #[test]
 fn the_sender_hears_of_failed_stopped_and_declined_downloads() {
-    let mut pair = Pair::linked(true);
+    let mut pair = Pair::linked();
     pair.send(1);
     let outcome = |pair: &Pair| pair.sender.rows(None)[0].record.outcome;
     for (phase, heard) in [
@@ -264,7 +262,7 @@ fn after_a_start_only_an_unfinished_or_failed_file_is_downloaded_automatically()
         (TransferPhase::Stopped, AutomaticDownload::Skip),
         (TransferPhase::Done, AutomaticDownload::Skip),
     ] {
-        let mut pair = Pair::linked(true);
+        let mut pair = Pair::linked();
         pair.send(1);
         pair.receive(1);
         pair.reach(phase);
@@ -276,37 +274,23 @@ fn after_a_start_only_an_unfinished_or_failed_file_is_downloaded_automatically()
 }
 
 #[test]
-fn an_old_sender_gets_no_frames_and_is_not_waited_for_while_it_is_linked() {
-    let mut pair = Pair::linked(false);
+fn a_sender_that_has_offered_nothing_is_not_waited_for_while_it_is_linked() {
+    let mut pair = Pair::linked();
     pair.receive(1);
     pair.recipient.link_down(&SENDER);
     pair.starve(Duration::ZERO);
     pair.starve(PATIENCE);
-    pair.link(false);
+    pair.link();
     pair.starve(PATIENCE);
     assert!(pair.given_up.is_empty(), "the time without a link does not count");
     pair.starve(PATIENCE * 2);
-    assert_eq!((pair.given_up.len(), pair.states(), pair.frames), (1, vec![Failed], 0));
-}
-
-#[test]
-fn an_old_recipient_has_a_file_only_after_it_was_sent_every_piece() {
-    let mut pair = Pair::linked(false);
-    pair.send(1);
-    for (piece, state) in [(0, Waiting), (1, Received)] {
-        let mut out = Vec::new();
-        pair.sender.peer_wants(NOW, RECIPIENT, FILE, &mut out);
-        pair.sender.peer_requests(RECIPIENT, FILE, piece);
-        pair.sender.peer_rests(NOW, RECIPIENT, FILE, (&HeldPieces::Nothing, 500), &mut out);
-        pair.run(out);
-        assert_eq!((pair.states(), pair.frames), (vec![state], 0));
-    }
+    assert_eq!((pair.given_up.len(), pair.states()), (1, vec![Failed]));
 }
 
 #[test]
 fn another_node_neither_learns_of_a_private_download_nor_confirms_it() {
     let other = NodeId([3; 32]);
-    let mut pair = Pair::linked(true);
+    let mut pair = Pair::linked();
     pair.send(1);
     let mut out = Vec::new();
     pair.sender.link_up(other, &mut out);
@@ -325,7 +309,7 @@ fn another_node_neither_learns_of_a_private_download_nor_confirms_it() {
 
 #[test]
 fn a_flood_of_offers_displaces_only_its_own_records() {
-    let mut pair = Pair::linked(true);
+    let mut pair = Pair::linked();
     pair.send(1);
     let other = NodeId([3; 32]);
     let mut out = Vec::new();
@@ -373,7 +357,7 @@ fn the_frames_keep_their_bytes() {
 
 #[test]
 fn only_finished_deliveries_are_released_and_their_records_outlive_their_messages() {
-    let mut pair = Pair::linked(true);
+    let mut pair = Pair::linked();
     pair.send(1);
     pair.send(2);
     let late = KEPT_MS + 1;
@@ -395,13 +379,27 @@ fn only_finished_deliveries_are_released_and_their_records_outlive_their_message
 }
 
 #[test]
-fn an_offer_that_comes_before_its_sender_is_known_gets_its_receipt_later() {
+fn an_offer_gets_its_receipt_even_before_the_graph_shows_its_sender() {
     let mut recipient = Deliveries::new(BTreeMap::new(), |_, _| false);
     let mut out = Vec::new();
     recipient.link_up(SENDER, &mut out);
     let offer = FileOffer { message: [1; 16], file: FILE, obstacle: None };
     recipient.offers((NOW, 0), SENDER, &[offer], |_| true, &mut out);
-    assert!(out.is_empty());
-    recipient.graph_changed(view(true), &mut out);
     assert!(matches!(out[..], [DeliveryEffect::Send { frame: PieceFrame::Receipts(_), .. }]));
+}
+
+#[test]
+fn a_file_for_an_offline_recipient_survives_a_restart_and_is_offered_when_it_is_back() {
+    let mut pair = Pair::linked();
+    pair.sender = restarted(&mut pair.sender, false);
+    pair.send(1);
+    pair.sender = restarted(&mut pair.sender, false);
+    assert_eq!((pair.states(), pair.frames), (vec![Waiting], 0));
+    let mut out = Vec::new();
+    for _ in 0..2 {
+        pair.sender.graph_changed(view(), &mut out);
+    }
+    assert_eq!(out, [DeliveryEffect::NeedLink(RECIPIENT)]);
+    pair.link();
+    assert_eq!(pair.states(), [Waiting; 2]);
 }

@@ -14,10 +14,7 @@ const KEY: DeliveryKey = DeliveryKey {
 
 /// A file of 20 bytes has been sent.
 fn sent(bytes_max: u64, is_trusted: bool) -> (Pair, HoldingArea) {
-    let mut pair = Pair::linked(true);
-    let mut view = Arc::unwrap_or_clone(view(true));
-    Arc::make_mut(&mut view.nodes[0].card).tags = Text::first_of(&format!("{DELIVERIES} {HOLDS}"));
-    pair.recipient.graph_changed(view.into(), &mut Vec::new());
+    let mut pair = Pair::linked();
     pair.send(1);
     let mut area = HoldingArea::default();
     area.bytes_max = bytes_max;
@@ -101,11 +98,4 @@ fn after_thirty_days_a_whole_file_is_saved_and_a_part_removed() {
     let (next, _) = plan(&mut ends, LISTED_MS + 1, Complete(20));
     assert_eq!((next.keep.len(), next.expired.len()), (1, 0));
     assert_eq!(plan(&mut ends, LISTED_MS, Partial(20)).0, HoldPlan::default());
-}
-
-#[test]
-fn an_older_sender_is_told_nothing() {
-    let mut ends = sent(20, true);
-    ends.0.link(true);
-    assert_eq!(plan(&mut ends, 0, Complete(20)).1, None);
 }
