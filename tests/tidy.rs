@@ -497,7 +497,8 @@ fn command(rest: &str, example: bool, program: &Command) -> Option<Vec<String>> 
 #[test]
 fn commands_and_settings_named_in_texts_are_there() {
     let program = Cli::command();
-    let loaded = kith_settings::load(&settings::Sources::default()).expect("the defaults are good");
+    let loaded =
+        kith_settings::load(&kith_settings::Sources::default()).expect("the defaults are good");
     let keys: Vec<&str> = loaded.describe(false).iter().map(|line| line.key).collect();
     // The first lines of stored files, which nobody types.
     let headers = ["kith folder offers 1\n", "kith members 1\n", "# Written by "];

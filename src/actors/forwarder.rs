@@ -21,7 +21,6 @@ use kith_mesh::NodeId;
 use kith_mesh::view::View;
 use kith_net::counters::LinkCounters;
 use kith_net::session::Clock;
-use kith_net::tunnel::Attachment;
 use kith_settings::Settings;
 use kith_store::state_dir::StateDir;
 use kith_streams::forward_spec::ForwardSpec;
@@ -70,7 +69,7 @@ pub struct ForwarderDriver {
     ports: Ports,
     last_handle: StreamHandle,
     /// Streams opened by peers, kept until the core has decided about them.
-    opened: BTreeMap<StreamHandle, (NodeId, Attachment)>,
+    opened: BTreeMap<StreamHandle, StreamOpened>,
     connections: Connections,
     listeners: Listeners,
     /// The core's policy according to the settings, without the saved offers.
@@ -219,7 +218,9 @@ impl Driver for ForwarderDriver {
     fn perform(actor: &mut Forwarder, effect: Effect, ctx: &mut Context<Forwarder>) {
         match effect {
             Effect::HandToAcceptor(handle) => {
-                if let Some((carrier, Attachment { stream, .. })) = actor.opened.remove(&handle) {
+                if let Some(StreamOpened { peer: carrier, stream, .. }) =
+                    actor.opened.remove(&handle)
+                {
                     try_send(&actor.ports.arrived, CarriedArrived { stream, carrier });
                 }
             }
@@ -227,7 +228,7 @@ impl Driver for ForwarderDriver {
             Effect::Connect { handle, port, service } => actor.connect(handle, port, service, ctx),
             Effect::Resume { handle, connection } => actor.resume(handle, connection),
             Effect::PassOn { handle, next, to } => actor.pass_on(handle, next, to, ctx),
-            Effect::Open { handle, peer, to } => actor.open(handle, peer, to, ctx),
+            Effect::Open { handle, peer, request } => actor.open(handle, peer, request, ctx),
             Effect::Discard(handle) => drop(actor.opened.remove(&handle)),
             Effect::Refuse { handle, why } => actor.refuse(handle, &why),
             Effect::GiveUp { handle, why } => actor.connections.give_up(handle, why),
@@ -246,9 +247,9 @@ impl Handler<StreamOpened> for Forwarder {
     type Result = ();
 
     fn handle(&mut self, message: StreamOpened, ctx: &mut Context<Self>) {
-        let StreamOpened { peer, stream, to } = message;
         let handle = self.name_handle();
-        self.opened.insert(handle, (peer, Attachment::new(stream, &to)));
-        self.handle_event(Event::Opened { handle, peer, to }, ctx);
+        let event = Event::Opened { handle, peer: message.peer, to: message.to.clone() };
+        self.opened.insert(handle, message);
+        self.handle_event(event, ctx);
     }
 }

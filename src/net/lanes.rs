@@ -611,13 +611,19 @@ mod tests {
         }
     }
 
+    fn tunnel_to(port: u16) -> StreamTarget {
+        let request =
+            kith_streams::TunnelRequest { id: port.into(), port, attempt: 1, resume: false };
+        StreamTarget::Tunnel(request)
+    }
+
     /// Regression test for the symptom of rust-libp2p issue 5387: pongs waited a minute behind the data of a stream.
     #[tokio::test]
     async fn on_a_slow_link_a_heartbeat_and_a_keystroke_overtake_all_other_traffic() {
         let lanes = lanes(1 << 18);
         lanes.set_quantum(Quantum::MIN);
-        let mut upload = lanes.streams().open(StreamTarget::Port(1)).expect("room");
-        let mut shell = lanes.streams().open(StreamTarget::Port(2)).expect("room");
+        let mut upload = lanes.streams().open(tunnel_to(1)).expect("room");
+        let mut shell = lanes.streams().open(tunnel_to(2)).expect("room");
         while lanes.pop().is_some() {}
         let written = AsyncWriteExt::write(&mut upload, &[0; FILLING_BYTES]).await.expect("open");
         assert_eq!(written, Quantum::MIN.frame_bytes());
@@ -637,7 +643,7 @@ mod tests {
     async fn interactive_streams_do_not_starve_the_lanes() {
         let lanes = lanes(1 << 18);
         lanes.set_quantum(Quantum::MIN);
-        let mut shell = lanes.streams().open(StreamTarget::Port(2)).expect("room");
+        let mut shell = lanes.streams().open(tunnel_to(2)).expect("room");
         let chunk = Bytes::from(vec![1; FILLING_BYTES]);
         lanes
             .send_chunk(Flow::Files, BlockHeader { request: 3, offset: 0 }, plain(chunk))

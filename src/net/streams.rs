@@ -223,16 +223,6 @@ impl LinkStream {
         }
     }
 
-    /// Waits until all written bytes are handed to the link, or never will be.
-    pub(super) fn poll_sent(&self, cx: &Context<'_>) -> Poll<()> {
-        let mut state = self.link.state();
-        if state.closed || !state.streams.has_unsent(self.id) {
-            return Poll::Ready(());
-        }
-        state.wait_to_write(self.id, cx);
-        Poll::Pending
-    }
-
     /// Reads the next bytes, at most `most`. Returns `None` at the end of the stream.
     pub(super) fn poll_bytes(
         &self,
@@ -290,7 +280,7 @@ impl LinkStream {
         self.link.changed.notify_one();
     }
 
-    pub(super) fn finish(&self) {
+    fn finish(&self) {
         self.link.state().streams.finish(self.id);
         self.link.changed.notify_one();
     }
@@ -484,15 +474,15 @@ pub(super) mod tests {
     #[tokio::test]
     async fn a_refusal_and_the_end_of_the_link_reach_who_waits() {
         let ([near, _], mut opened) = linked();
-        let stream = near.open(StreamTarget::Port(2)).expect("room");
+        let stream = near.open(StreamTarget::Replica).expect("room");
         let refuse = async {
             let (stream, to) = opened.recv().await.expect("a stream");
-            assert_eq!(to, StreamTarget::Port(2));
-            stream.refuse("port 2 is not offered");
+            assert_eq!(to, StreamTarget::Replica);
+            stream.refuse("it is no replica");
         };
         let (accepted, ()) = tokio::join!(stream.accepted(), refuse);
-        assert_eq!(accepted.expect_err("refused").to_string(), "port 2 is not offered");
-        let mut stream = near.open(StreamTarget::Port(1)).expect("room");
+        assert_eq!(accepted.expect_err("refused").to_string(), "it is no replica");
+        let mut stream = near.open(StreamTarget::Link).expect("room");
         let mut byte = [0];
         let close = async { near.close() };
         let (read, ()) = tokio::join!(stream.read(&mut byte), close);

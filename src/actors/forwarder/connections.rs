@@ -10,13 +10,14 @@ use kith_net::tunnel::tcp::TcpEnd;
 use kith_net::tunnel::{
     self, Attachment, Commands, Control, LocalEnd, Meters, Progress, Totals, Traffic,
 };
-use kith_streams::StreamTarget;
 use kith_streams::forwarder::{Event, StreamHandle};
 use kith_streams::offer::Service;
 use kith_streams::tunnel::{TunnelOutcome, TunnelSide};
+use kith_streams::{StreamTarget, TunnelRequest};
 use kith_text::escape;
 
 use super::Forwarder;
+use crate::messages::StreamOpened;
 use crate::send::{send_unbounded, to};
 
 /// Maximum number of failed stdio targets whose reason is kept for `kith forwards`.
@@ -169,7 +170,7 @@ impl Forwarder {
         service: Service,
         ctx: &mut Context<Self>,
     ) {
-        let Some((peer, attachment)) = self.opened.remove(&handle) else { return };
+        let Some((peer, attachment)) = self.take_tunnel(handle) else { return };
         log::info!(peer:%; "{} connected to offered port {port}", self.describe(&peer));
         let (commands, meters) = self.connections.add(handle, Origin::Offer(port), peer);
         self.attach(handle, attachment);
@@ -197,7 +198,7 @@ impl Forwarder {
         end: impl LocalEnd + 'static,
         ctx: &mut Context<Self>,
     ) {
-        let Some((peer, attachment)) = self.opened.remove(&handle) else { return };
+        let Some((peer, attachment)) = self.take_tunnel(handle) else { return };
         let (commands, meters) = self.connections.add(handle, origin, peer);
         self.attach(handle, attachment);
         let news = to(&ctx.address());
@@ -210,7 +211,7 @@ impl Forwarder {
 
     /// Hands the new stream of a peer to the connection that it resumes.
     pub(super) fn resume(&mut self, handle: StreamHandle, connection: StreamHandle) {
-        if let Some((_, attachment)) = self.opened.remove(&handle) {
+        if let Some((_, attachment)) = self.take_tunnel(handle) {
             self.attach(connection, attachment);
         }
     }
@@ -220,24 +221,25 @@ impl Forwarder {
         &mut self,
         handle: StreamHandle,
         peer: NodeId,
-        mut to: StreamTarget,
+        mut request: TunnelRequest,
         ctx: &mut Context<Self>,
     ) {
         if self.connections.running.get(&handle).is_some_and(|r| r.origin == Origin::Probe) {
-            let StreamTarget::Tunnel(request) = &mut to else {
-                return self.refuse(handle, "its version of kith cannot be probed");
-            };
             // The peer checks its offers first, and never connects to the service for a tunnel that it does not know.
             request.resume = true;
         }
-        let stream = self.links.get(&peer).and_then(|link| link.lanes.streams().open(to.clone()));
-        match (stream, &to) {
-            (Some(stream), _) => self.attach(handle, Attachment::new(stream, &to)),
-            (None, StreamTarget::Tunnel(request)) => {
-                self.later(Event::Detached { handle, attempt: request.attempt }, ctx);
-            }
-            (None, _) => self.refuse(handle, "the connection is gone, or has too many streams"),
+        let (to, attempt) = (StreamTarget::Tunnel(request), request.attempt);
+        match self.links.get(&peer).and_then(|link| link.lanes.streams().open(to)) {
+            Some(stream) => self.attach(handle, Attachment { stream, attempt }),
+            None => self.later(Event::Detached { handle, attempt }, ctx),
         }
+    }
+
+    /// Takes the stream that a peer has opened for a tunnel.
+    fn take_tunnel(&mut self, handle: StreamHandle) -> Option<(NodeId, Attachment)> {
+        let StreamOpened { peer, stream, to } = self.opened.remove(&handle)?;
+        let StreamTarget::Tunnel(TunnelRequest { attempt, .. }) = to else { return None };
+        Some((peer, Attachment { stream, attempt }))
     }
 
     fn attach(&self, handle: StreamHandle, attachment: Attachment) {
@@ -247,10 +249,15 @@ impl Forwarder {
     }
 
     pub(super) fn refuse(&mut self, handle: StreamHandle, why: &str) {
-        if let Some((peer, attachment)) = self.opened.remove(&handle) {
+        if let Some(StreamOpened { peer, stream, to }) = self.opened.remove(&handle) {
             log::debug!(peer:%; "a stream of {} was refused: {why}", peer.short());
             self.connections.refused += 1;
-            attachment.refuse(why);
+            match to {
+                StreamTarget::Tunnel(TunnelRequest { attempt, .. }) => {
+                    Attachment { stream, attempt }.refuse(why);
+                }
+                _ => stream.refuse(why),
+            }
         }
         if let Some(running) = self.connections.running.get(&handle) {
             running.control.abort(why);

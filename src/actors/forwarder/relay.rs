@@ -8,7 +8,6 @@ use actix::{AsyncContext, Context};
 use kith_mesh::NodeId;
 use kith_mesh::token_bucket::TokenBucket;
 use kith_net::session::Clock;
-use kith_net::tunnel::Attachment;
 use kith_streams::StreamTarget;
 use kith_streams::forwarder::{Event, StreamHandle};
 use parking_lot::Mutex;
@@ -67,9 +66,7 @@ impl Forwarder {
         to: StreamTarget,
         ctx: &mut Context<Self>,
     ) {
-        let Some((_, Attachment { stream: from, .. })) = self.opened.remove(&handle) else {
-            return;
-        };
+        let Some(from) = self.opened.remove(&handle).map(|opened| opened.stream) else { return };
         let onward = self.links.get(&next).and_then(|link| link.lanes.streams().open(to));
         let Some(onward) = onward else {
             from.refuse(&format!("the connection to {} is gone", next.short()));

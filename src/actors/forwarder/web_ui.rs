@@ -124,7 +124,7 @@ impl Forwarder {
 
     /// Hands a stream that the core has admitted to the control API.
     pub(super) fn connect_web_ui(&mut self, handle: StreamHandle, ctx: &mut Context<Self>) {
-        let Some(&(node, _)) = self.opened.get(&handle) else { return };
+        let Some(node) = self.opened.get(&handle).map(|opened| opened.peer) else { return };
         match self.hand_to_server(node) {
             Ok(end) => self.connect_within(handle, Origin::LocalWebUi(node), end, ctx),
             Err(why) => {

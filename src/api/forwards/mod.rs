@@ -124,9 +124,6 @@ async fn offered_ports(
     let why = match (&listed, refusal) {
         (Some((_, has_more)), _) => has_more.then(|| format!("{name} offers further ports")),
         (None, None) => Some(format!("{name} is offline or does not answer")),
-        (None, Some(why)) if why.contains(NOT_OFFERED) => {
-            Some(format!("{name} has an older version, which does not list its ports"))
-        }
         (None, why) => why,
     };
     answer(OfferedPorts { ports: listed.map(|(ports, _)| ports), why })

@@ -36,7 +36,7 @@ pub struct AskForwardCheck {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct ForwardChecked {
-    /// The node's refusal, if it does not offer the port. Null if it does, or if it is offline, slow or too old to say.
+    /// The node's refusal, if it does not offer the port. Null if it does, or if it is offline or slow.
     pub refusal: Option<String>,
 }
 
@@ -130,23 +130,19 @@ pub struct Forwards {
     /// The ports that lead to other nodes, sorted by number.
     pub forwards: Vec<Forward>,
     /// The targets of `forward -` that have open connections, or whose last connection failed.
-    #[serde(default)]
     pub stdio: Vec<StdioForward>,
     /// The ports that this node offers, sorted by number.
-    #[serde(default)]
     pub offers: Vec<OfferedPort>,
     /// Why the saved forwards and offers cannot be read, if so.
-    #[serde(default)]
     pub problem: Option<String>,
 }
 
 /// Where a forward or an offer is defined.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum DefinedIn {
     /// Nowhere: it lasts until the daemon stops.
-    #[default]
     Temporary,
     /// In the state directory, by a command.
     Saved,
@@ -173,10 +169,8 @@ pub struct Forward {
     /// Why the port is not open, or why the last connection failed.
     pub problem: Option<String>,
     /// How many of the open connections wait to be resumed.
-    #[serde(default)]
     pub interrupted: u32,
     /// Where the forward is defined.
-    #[serde(default)]
     pub source: DefinedIn,
 }
 

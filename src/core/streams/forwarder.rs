@@ -11,7 +11,6 @@ use std::time::Duration;
 use kith_base::wire::bounded::List;
 use kith_mesh::access::Access;
 use kith_mesh::peers::LinkUse;
-use kith_mesh::record::{Card, STREAMS, TUNNELS};
 use kith_mesh::{Core, NodeId, Time};
 
 use self::connections::Connections;
@@ -26,8 +25,6 @@ const RETRY_EVERY: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 struct Peer {
     epoch: u64,
-    streams: bool,
-    tunnels: bool,
     direct: bool,
     linked_at: Time,
 }
@@ -87,7 +84,6 @@ impl Forwarder {
         to: StreamTarget,
         out: &mut Vec<Effect>,
     ) {
-        let plain = !matches!(to, StreamTarget::Tunnel(_));
         let effect = match to {
             StreamTarget::Link => return out.push(Effect::HandToAcceptor(handle)),
             // The link of this stream is gone, or the peer has to wait. It tries again with another stream.
@@ -98,17 +94,16 @@ impl Forwarder {
             }
             // The connection hands these to the folders.
             StreamTarget::Replica => return out.push(Effect::Discard(handle)),
-            StreamTarget::Port(port) => self.incoming(now, (handle, peer), port, None),
-            StreamTarget::Tunnel(request) => {
-                self.incoming(now, (handle, peer), request.port, Some(request))
-            }
+            StreamTarget::Tunnel(request) => self.incoming(now, handle, peer, request),
             StreamTarget::Carry(path) => self.carry(handle, peer, &path),
         };
-        if let Ok(Effect::PassOn { next, .. }) = &effect {
-            self.use_link(*next, plain, out);
-        }
-        if effect.is_ok() {
-            self.use_link(peer, plain, out);
+        match &effect {
+            Ok(Effect::PassOn { next, .. }) => {
+                self.use_link(*next, LinkUse::PlainStreams, out);
+                self.use_link(peer, LinkUse::PlainStreams, out);
+            }
+            Ok(_) => self.use_link(peer, LinkUse::Tunnels, out),
+            Err(_) => {}
         }
         out.push(effect.unwrap_or_else(|why| Effect::Refuse { handle, why }));
     }
@@ -126,7 +121,7 @@ impl Forwarder {
         }
         // A node that cannot carry the stream refuses at once, so that the peer tries another node. The link to the
         // next node must be direct, because a path over carried links could lead in a circle.
-        let carries = self.peers.get(next).is_some_and(|peer| peer.streams && peer.direct);
+        let carries = self.peers.get(next).is_some_and(|peer| peer.direct);
         if !carries || *next == peer || *next == self.me {
             return Err(format!("it has no direct connection to {}", next.short()));
         }
@@ -136,33 +131,8 @@ impl Forwarder {
         Ok(Effect::PassOn { handle, next: *next, to })
     }
 
-    fn link_up(
-        &mut self,
-        now: Time,
-        peer: NodeId,
-        card: &Card,
-        direct: bool,
-        out: &mut Vec<Effect>,
-    ) {
-        let known = Peer {
-            epoch: card.ver.epoch,
-            streams: card.speaks(STREAMS),
-            tunnels: card.speaks(TUNNELS),
-            direct,
-            linked_at: now,
-        };
-        if !direct && !known.tunnels {
-            // The peer may have made this link for a plain stream that has not arrived yet. Hole punching would end it.
-            self.use_link(peer, true, out);
-            self.wake_at = Some(now + RETRY_EVERY);
-        }
-        self.peers.insert(peer, known);
-        self.linked(peer, out);
-    }
-
     /// Tells the registry at once that a stream depends on the link to a peer.
-    fn use_link(&mut self, peer: NodeId, plain: bool, out: &mut Vec<Effect>) {
-        let usage = if plain { LinkUse::PlainStreams } else { LinkUse::Tunnels };
+    fn use_link(&mut self, peer: NodeId, usage: LinkUse, out: &mut Vec<Effect>) {
         let told = self.usage.entry(peer).or_insert(LinkUse::Unused);
         if *told < usage {
             *told = usage;
@@ -175,10 +145,7 @@ impl Forwarder {
         let mut needed: BTreeMap<NodeId, LinkUse> =
             self.carried.values().flatten().map(|peer| (*peer, LinkUse::PlainStreams)).collect();
         for connection in self.connections.all.values() {
-            let usage =
-                if connection.is_plain() { LinkUse::PlainStreams } else { LinkUse::Tunnels };
-            let most = needed.entry(connection.peer).or_insert(usage);
-            *most = usage.max(*most);
+            needed.entry(connection.peer).or_insert(LinkUse::Tunnels);
         }
         self.usage.retain(|peer, told| {
             let usage = needed.get(peer).copied().unwrap_or(LinkUse::Unused);
@@ -203,7 +170,8 @@ impl Core for Forwarder {
         match event {
             Event::LinkUp { peer, card, direct } => {
                 if let Some(card) = card.card() {
-                    self.link_up(now, peer, card, direct, out);
+                    self.peers.insert(peer, Peer { epoch: card.ver.epoch, direct, linked_at: now });
+                    self.linked(peer, out);
                 }
             }
             Event::LinkDown { peer } => {

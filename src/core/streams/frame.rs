@@ -10,17 +10,14 @@ pub const WHY_BYTES_MAX: usize = 256;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StreamTarget {
-    /// A TCP port that the receiver offers.
-    Port(u16),
+    /// A tunnel to a TCP port that the receiver offers.
+    Tunnel(TunnelRequest),
     /// A link that runs inside the stream. The receiver accepts the link in the same way as a link over TCP.
     Link,
     /// On to other nodes: the receiver opens a stream to the first of these nodes, the first node opens a stream to the
     /// second, and so on. The last node gets a [`StreamTarget::Link`].
     Carry(List<NodeId, CARRIERS_MAX>),
-    /// A tunnel to a TCP port that the receiver offers. Only for nodes that announce
-    /// [`TUNNELS`](kith_mesh::record::TUNNELS).
-    Tunnel(TunnelRequest),
-    /// A conversation with an encrypted replica. Only for nodes that announce [`REPLICAS`](kith_mesh::record::REPLICAS).
+    /// A conversation with an encrypted replica.
     Replica,
 }
 

@@ -227,13 +227,6 @@ impl Multiplexer {
         open.then(|| self.quantum.stream_unsent_bytes().saturating_sub(stream.unsent_bytes))
     }
 
-    /// Whether written bytes of the stream still wait to be sent.
-    pub fn has_unsent(&self, stream: StreamId) -> bool {
-        self.streams
-            .get(&stream)
-            .is_some_and(|known| known.reset.is_none() && known.unsent_bytes > 0)
-    }
-
     /// Takes bytes from the writer of a stream: at most [`Multiplexer::room`], or one whole frame if that is more.
     pub fn write(&mut self, stream: StreamId, bytes: Bytes) {
         if let Some(known) = self.streams.get_mut(&stream)

@@ -16,7 +16,7 @@ pub fn refusal(port: u16, offered: &BTreeSet<u16>) -> String {
     format!("port {port} {NOT_OFFERED} to this node{BEFORE_LIST} [{}]", words.join(" "))
 }
 
-/// The ports in a refusal, and whether there are more. Versions before 0.6.0 list none.
+/// The ports in a refusal, and whether there are more. None if it has no list.
 pub fn parse(refusal: &str) -> Option<(Vec<u16>, bool)> {
     let list = refusal.split_once(BEFORE_LIST)?.1.strip_prefix(" [")?.split_once(']')?.0;
     let ports = list.trim_end_matches(MORE).split_whitespace().map(|port| port.parse().ok());

@@ -74,13 +74,17 @@ fn text(length: usize, seed: usize) -> Bytes {
     TEXT.slice(from..from + length)
 }
 
+fn tunnel_to(port: u16) -> StreamTarget {
+    StreamTarget::Tunnel(crate::TunnelRequest { id: port.into(), port, attempt: 1, resume: false })
+}
+
 #[test]
 fn a_stream_is_agreed_on_and_ends_once_both_ends_have_finished() {
     let mut pair = Pair::new();
-    let stream = pair.ends[0].open(StreamTarget::Port(22)).expect("room");
+    let stream = pair.ends[0].open(tunnel_to(22)).expect("room");
     pair.ends[0].write(stream, text(10, 1));
     pair.run();
-    assert_eq!(pair.opened, [(1, stream, StreamTarget::Port(22))]);
+    assert_eq!(pair.opened, [(1, stream, tunnel_to(22))]);
     assert_eq!(pair.ends[0].accepted(stream), Ok(false));
     pair.ends[1].accept(stream);
     pair.run();
@@ -119,7 +123,7 @@ fn a_refusal_says_why_and_bytes_on_their_way_do_no_harm() {
 #[ignore = "full: slow"]
 fn a_stream_that_nobody_reads_stalls_no_other_and_costs_one_window() {
     let mut pair = Pair::new();
-    let [stalled, moving] = [1, 2].map(|port| pair.ends[0].open(StreamTarget::Port(port)));
+    let [stalled, moving] = [1, 2].map(|port| pair.ends[0].open(tunnel_to(port)));
     let (stalled, moving) = (stalled.expect("room"), moving.expect("room"));
     let (mut sent, mut read) = ([0; 2], 0);
     for _ in 0..100 {
@@ -140,7 +144,7 @@ fn a_stream_that_nobody_reads_stalls_no_other_and_costs_one_window() {
 fn streams_take_turns() {
     let mut pair = Pair::new();
     let streams: Vec<StreamId> =
-        (0..3).map(|port| pair.ends[0].open(StreamTarget::Port(port)).expect("room")).collect();
+        (0..3).map(|port| pair.ends[0].open(tunnel_to(port)).expect("room")).collect();
     for stream in &streams {
         pair.ends[0].write(*stream, text(2 * DATA_BYTES_MAX, 0));
     }

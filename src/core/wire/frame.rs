@@ -535,7 +535,7 @@ mod tests {
         all.extend(mail.map(Frame::Mail));
         let (stream, why) = (7, Text::new("no").expect("fits"));
         let streams = [
-            StreamFrame::Open { stream, to: StreamTarget::Port(22) },
+            StreamFrame::Open { stream, to: StreamTarget::Replica },
             StreamFrame::Open { stream, to: StreamTarget::Link },
             StreamFrame::Open { stream, to: StreamTarget::Carry(List::first_of([id; 8])) },
             StreamFrame::Accept { stream },

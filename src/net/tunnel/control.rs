@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::task::{Context, Waker};
 
-use kith_streams::{StreamTarget, TunnelStatus};
+use kith_streams::TunnelStatus;
 use parking_lot::Mutex;
 
 use crate::streams::LinkStream;
@@ -13,25 +13,14 @@ use crate::streams::LinkStream;
 #[derive(Debug)]
 pub struct Attachment {
     pub stream: LinkStream,
-    /// Its number among the streams of a tunnel; none for a plain stream.
-    pub attempt: Option<u64>,
+    /// Its number among the streams of its tunnel.
+    pub attempt: u64,
 }
 
 impl Attachment {
-    /// A stream that was opened to this target.
-    pub fn new(stream: LinkStream, to: &StreamTarget) -> Attachment {
-        let attempt = match to {
-            StreamTarget::Tunnel(request) => Some(request.attempt),
-            _ => None,
-        };
-        Attachment { stream, attempt }
-    }
-
     /// Ends the stream, and tells the other end not to try again.
     pub fn refuse(self, why: &str) {
-        if self.attempt.is_some() {
-            self.stream.send_status(TunnelStatus::abort(why));
-        }
+        self.stream.send_status(TunnelStatus::abort(why));
         self.stream.refuse(why);
     }
 }

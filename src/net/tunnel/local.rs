@@ -48,7 +48,7 @@ pub(super) enum Input {
     Reset(String),
 }
 
-/// A local end with the state that both kinds of connection need.
+/// A local end, with what has been read from it and written to it.
 pub(super) struct LocalIo<E> {
     end: E,
     role: TunnelSide,

@@ -4,7 +4,6 @@
 mod control;
 mod local;
 pub mod pipe;
-mod plain;
 mod resumable;
 pub mod tcp;
 
@@ -84,11 +83,8 @@ pub async fn run(
     let first = poll_fn(|cx| commands.take(cx).map_or(Poll::Pending, Poll::Ready)).await;
     let outcome = match first {
         Command::Stop(Stop { why, .. }) => Err(why),
-        Command::Attach(Attachment { stream, attempt: None }) => {
-            plain::run(&mut local, role, stream, &mut commands, report).await
-        }
-        Command::Attach(Attachment { stream, attempt: Some(attempt) }) => {
-            resumable::run(&mut local, role, (stream, attempt), &mut commands, report).await
+        Command::Attach(first) => {
+            resumable::run(&mut local, role, first, &mut commands, report).await
         }
     };
     let flush = !commands.is_aborted();

@@ -29,7 +29,7 @@ struct Driver<'a, E, R> {
 pub(super) async fn run<E: LocalEnd>(
     local: &mut LocalIo<E>,
     role: TunnelSide,
-    (stream, attempt): (LinkStream, u64),
+    Attachment { stream, attempt }: Attachment,
     commands: &mut Commands,
     report: impl Fn(Progress),
 ) -> TunnelOutcome {
@@ -79,7 +79,7 @@ impl<E: LocalEnd, R: Fn(Progress)> Driver<'_, E, R> {
                     self.local.meters.node.resumed.fetch_add(1, Ordering::Relaxed);
                 }
                 self.stream = stream;
-                self.attempt = attempt.unwrap_or(self.attempt);
+                self.attempt = attempt;
                 self.broken = false;
                 self.tunnel.attach();
             }

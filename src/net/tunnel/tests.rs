@@ -1,4 +1,4 @@
-//! Tests of forwarded connections over real sockets, as tunnels and as plain streams.
+//! Tests of forwarded connections over real sockets.
 
 use std::io::ErrorKind;
 
@@ -32,26 +32,19 @@ async fn side(role: TunnelSide) -> Side {
     Side { program, control, task, totals }
 }
 
-fn tunnel(attempt: u64) -> StreamTarget {
-    StreamTarget::Tunnel(TunnelRequest { id: 1, port: 1, attempt, resume: attempt > 1 })
-}
-
-fn both_kinds() -> [StreamTarget; 2] {
-    [tunnel(1), StreamTarget::Port(1)]
-}
-
 /// Gives both ends a stream on a new link.
-async fn attach(client: &Control, service: &Control, to: StreamTarget) -> [Arc<LinkStreams>; 2] {
+async fn attach(client: &Control, service: &Control, attempt: u64) -> [Arc<LinkStreams>; 2] {
     let (link, mut opened) = linked();
-    client.attach(Attachment::new(link[0].open(to.clone()).unwrap(), &to));
-    service.attach(Attachment::new(opened.recv().await.unwrap().0, &to));
+    let to = StreamTarget::Tunnel(TunnelRequest { id: 1, port: 1, attempt, resume: attempt > 1 });
+    client.attach(Attachment { stream: link[0].open(to).unwrap(), attempt });
+    service.attach(Attachment { stream: opened.recv().await.unwrap().0, attempt });
     link
 }
 
-async fn connected(to: StreamTarget) -> (Side, Side, [Arc<LinkStreams>; 2]) {
+async fn connected() -> (Side, Side, [Arc<LinkStreams>; 2]) {
     let client = side(TunnelSide::Opener).await;
     let service = side(TunnelSide::Acceptor).await;
-    let link = attach(&client.control, &service.control, to).await;
+    let link = attach(&client.control, &service.control, 1).await;
     (client, service, link)
 }
 
@@ -73,10 +66,8 @@ async fn read_all(program: &mut TcpStream) -> (Vec<u8>, Option<ErrorKind>) {
 
 #[tokio::test]
 async fn either_program_may_send_its_eof_first_and_still_gets_the_whole_reply() {
-    for (to, client_first) in
-        both_kinds().into_iter().flat_map(|to| [(to.clone(), true), (to, false)])
-    {
-        let (client, service, _link) = connected(to).await;
+    for client_first in [true, false] {
+        let (client, service, _link) = connected().await;
         let (mut first, mut second) =
             if client_first { (client, service) } else { (service, client) };
         let text = text(3_000_000);
@@ -91,27 +82,25 @@ async fn either_program_may_send_its_eof_first_and_still_gets_the_whole_reply() 
 
 #[tokio::test]
 async fn data_before_a_reset_reaches_a_client_that_reads_late() {
-    for to in both_kinds() {
-        let (mut client, mut service, _link) = connected(to).await;
-        // More than the client's socket holds, so that some is still unsent when the reset is known.
-        let text = text(300_000);
-        service.program.write_all(&text).await.unwrap();
-        while service.totals.traffic.sent.load(Ordering::Relaxed) < 300_000 {
-            tokio::task::yield_now().await;
-        }
-        SockRef::from(&service.program).set_linger(Some(Duration::ZERO)).unwrap();
-        drop(service.program);
-        tokio::time::sleep(Duration::from_millis(100)).await;
-        let (got, error) = read_all(&mut client.program).await;
-        assert_eq!((got.len(), error), (text.len(), Some(ErrorKind::ConnectionReset)));
-        assert_eq!(client.task.await.unwrap(), Err("the service reset the connection".into()));
-        assert!(service.task.await.unwrap().is_err());
+    let (mut client, mut service, _link) = connected().await;
+    // More than the client's socket holds, so that some is still unsent when the reset is known.
+    let text = text(300_000);
+    service.program.write_all(&text).await.unwrap();
+    while service.totals.traffic.sent.load(Ordering::Relaxed) < 300_000 {
+        tokio::task::yield_now().await;
     }
+    SockRef::from(&service.program).set_linger(Some(Duration::ZERO)).unwrap();
+    drop(service.program);
+    tokio::time::sleep(Duration::from_millis(100)).await;
+    let (got, error) = read_all(&mut client.program).await;
+    assert_eq!((got.len(), error), (text.len(), Some(ErrorKind::ConnectionReset)));
+    assert_eq!(client.task.await.unwrap(), Err("the service reset the connection".into()));
+    assert!(service.task.await.unwrap().is_err());
 }
 
 #[tokio::test]
 async fn a_transfer_continues_on_each_new_link_and_frees_its_replay_buffer() {
-    let (mut client, mut service, mut link) = connected(tunnel(1)).await;
+    let (mut client, mut service, mut link) = connected().await;
     let text = text(20_000_000);
     let receive = async {
         let mut got = vec![0; text.len()];
@@ -120,7 +109,7 @@ async fn a_transfer_continues_on_each_new_link_and_frees_its_replay_buffer() {
             if attempt % 2 == 0 {
                 link.iter().for_each(|end| end.close());
             }
-            link = attach(&client.control, &service.control, tunnel(attempt)).await;
+            link = attach(&client.control, &service.control, attempt).await;
         }
         assert!(got == text);
         assert_eq!(read_all(&mut service.program).await, (Vec::new(), None));
@@ -133,36 +122,22 @@ async fn a_transfer_continues_on_each_new_link_and_frees_its_replay_buffer() {
 
 #[tokio::test]
 async fn a_connection_that_is_stopped_or_dropped_resets_both_programs() {
-    for to in both_kinds() {
-        let (mut client, mut service, _link) = connected(to.clone()).await;
-        service.control.abort("withdrawn");
-        for program in [&mut client.program, &mut service.program] {
-            assert_eq!(read_all(program).await.1, Some(ErrorKind::ConnectionReset));
-        }
-        assert_eq!(client.task.await.unwrap(), Err("withdrawn".into()));
-        let (mut client, _service, _link) = connected(to).await;
-        client.task.abort();
-        assert_eq!(read_all(&mut client.program).await.1, Some(ErrorKind::ConnectionReset));
+    let (mut client, mut service, _link) = connected().await;
+    service.control.abort("withdrawn");
+    for program in [&mut client.program, &mut service.program] {
+        assert_eq!(read_all(program).await.1, Some(ErrorKind::ConnectionReset));
     }
-}
-
-#[tokio::test]
-async fn a_half_closed_plain_stream_ends_with_its_link() {
-    let (mut client, mut service, link) = connected(StreamTarget::Port(1)).await;
-    send_all(&mut client.program, b"x").await;
-    assert_eq!(read_all(&mut service.program).await, (b"x".into(), None));
-    link.iter().for_each(|end| end.close());
-    assert_eq!(service.task.await.unwrap(), Err("the connection was lost".into()));
+    assert_eq!(client.task.await.unwrap(), Err("withdrawn".into()));
+    let (mut client, _service, _link) = connected().await;
+    client.task.abort();
     assert_eq!(read_all(&mut client.program).await.1, Some(ErrorKind::ConnectionReset));
 }
 
 #[tokio::test]
 async fn a_service_that_stops_reading_early_is_an_error_for_the_client() {
-    for to in both_kinds() {
-        let (mut client, service, _link) = connected(to).await;
-        drop(service.program);
-        let chunk = text(100_000);
-        while client.program.write_all(&chunk).await.is_ok() {}
-        assert!(client.task.await.unwrap().is_err() && service.task.await.unwrap().is_err());
-    }
+    let (mut client, service, _link) = connected().await;
+    drop(service.program);
+    let chunk = text(100_000);
+    while client.program.write_all(&chunk).await.is_ok() {}
+    assert!(client.task.await.unwrap().is_err() && service.task.await.unwrap().is_err());
 }

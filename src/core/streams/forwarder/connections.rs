@@ -5,20 +5,21 @@ use std::time::Duration;
 
 use kith_base::text::program::PROGRAM;
 use kith_mesh::graph::NodeChange;
+use kith_mesh::peers::LinkUse;
 use kith_mesh::view::NodeState;
 use kith_mesh::{NodeId, Time};
 
 use super::{Effect, Forwarder, StreamHandle};
-use crate::frame::{StreamTarget, TunnelRequest};
+use crate::frame::TunnelRequest;
 use crate::offer::{PortOffer, Service};
 use crate::port_list;
 use crate::tunnel::TunnelSide;
 
-/// The port that stands for the web UI. No offer can have this number, so versions without a remote web UI refuse it.
+/// The port that stands for the web UI. No offer can have this number.
 pub const WEB_UI_PORT: u16 = 0;
 /// Why a connection to the web UI is refused or ended. Peers recognise this text, so it must not change.
 pub const NOT_GRANTED: &str = "access to the web UI is not granted";
-/// Part of the reason for refusing a port, in every version. Peers recognise this text, so it must not change.
+/// Part of the reason for refusing a port. Peers recognise this text, so it must not change.
 pub const NOT_OFFERED: &str = "is not offered";
 /// The web UI is served within the daemon, so its service is never dialled.
 static WEB_UI: Service = Service { host: None, port: WEB_UI_PORT };
@@ -41,8 +42,8 @@ pub struct Connection {
     pub role: TunnelSide,
     /// Where an incoming connection leads.
     service: Option<Service>,
-    /// The id of the tunnel; none for a plain stream, which ends with its link.
-    tunnel: Option<u64>,
+    /// The id of the tunnel, which its opener has chosen.
+    tunnel: u64,
     /// The number of the latest stream; 0 before the first.
     attempt: u64,
     /// The boot of the peer that holds the other end.
@@ -57,11 +58,6 @@ impl Connection {
     /// Whether the connection was established, and waits to be resumed.
     pub fn is_interrupted(&self) -> bool {
         self.established && self.detached_at.is_some()
-    }
-
-    /// Whether the connection ends if its link is replaced.
-    pub(super) fn is_plain(&self) -> bool {
-        self.tunnel.is_none()
     }
 }
 
@@ -79,8 +75,8 @@ pub(super) struct Connections {
 impl Connections {
     pub(super) fn remove(&mut self, handle: StreamHandle) -> bool {
         let Some(connection) = self.all.remove(&handle) else { return false };
-        if let (TunnelSide::Acceptor, Some(id)) = (connection.role, connection.tunnel) {
-            self.incoming.remove(&(connection.peer, id));
+        if connection.role == TunnelSide::Acceptor {
+            self.incoming.remove(&(connection.peer, connection.tunnel));
         }
         true
     }
@@ -104,7 +100,7 @@ impl Connections {
     }
 
     pub(super) fn link_down(&mut self, now: Time, peer: NodeId) {
-        for connection in self.all.values_mut().filter(|c| c.peer == peer && !c.is_plain()) {
+        for connection in self.all.values_mut().filter(|c| c.peer == peer) {
             connection.detached_at.get_or_insert(now);
         }
     }
@@ -133,14 +129,15 @@ impl Forwarder {
         Some(offer.service())
     }
 
-    /// Handles a stream to an offered port. Without a request, it is a plain stream.
+    /// Handles a stream to an offered port.
     pub(super) fn incoming(
         &mut self,
         now: Time,
-        (handle, peer): (StreamHandle, NodeId),
-        port: u16,
-        request: Option<TunnelRequest>,
+        handle: StreamHandle,
+        peer: NodeId,
+        request: TunnelRequest,
     ) -> Result<Effect, String> {
+        let port = request.port;
         self.access
             .check(&peer)
             .map_err(|reason| format!("this node has no access there: {reason}"))?;
@@ -154,7 +151,7 @@ impl Forwarder {
             if port == WEB_UI_PORT {
                 return NOT_GRANTED.to_owned();
             }
-            if request.is_some_and(|request| request.resume) {
+            if request.resume {
                 let ports = self
                     .policy
                     .offers
@@ -168,31 +165,27 @@ impl Forwarder {
                  (there: {PROGRAM} offer {port} --to WHO, or forward.offer)"
             )
         })?;
-        if let Some(request) = request {
-            if let Some(&connection) = self.connections.incoming.get(&(peer, request.id)) {
-                self.resume(connection, request, &service)?;
-                return Ok(Effect::Resume { handle, connection });
-            }
-            if request.resume {
-                return Err(
-                    "cannot resume: the other device has restarted, or has closed the connection"
-                        .into(),
-                );
-            }
+        if let Some(&connection) = self.connections.incoming.get(&(peer, request.id)) {
+            self.resume(connection, request, &service)?;
+            return Ok(Effect::Resume { handle, connection });
+        }
+        if request.resume {
+            return Err(
+                "cannot resume: the other device has restarted, or has closed the connection"
+                    .into(),
+            );
         }
         if let Some(limit) = self.limit_reached() {
             return Err(format!("the offering node has reached its {limit}"));
         }
-        if let Some(request) = request {
-            self.connections.incoming.insert((peer, request.id), handle);
-        }
+        self.connections.incoming.insert((peer, request.id), handle);
         let connection = Connection {
             peer,
             port,
             role: TunnelSide::Acceptor,
             service: Some(service.clone()),
-            tunnel: request.map(|request| request.id),
-            attempt: request.map_or(1, |request| request.attempt),
+            tunnel: request.id,
+            attempt: request.attempt,
             epoch,
             opened_at: now,
             established: true,
@@ -247,7 +240,7 @@ impl Forwarder {
             port,
             role: TunnelSide::Opener,
             service: None,
-            tunnel: Some(handle),
+            tunnel: handle,
             attempt: 0,
             epoch: 0,
             opened_at: now,
@@ -269,36 +262,20 @@ impl Forwarder {
         let Some(known) = self.peers.get(&peer).filter(|_| !self.access.is_held(&peer)) else {
             return;
         };
-        let to = if known.tunnels {
-            let attempt = connection.attempt + 1;
-            let resume = connection.established;
-            StreamTarget::Tunnel(TunnelRequest { id: handle, port, attempt, resume })
-        } else if connection.attempt > 0 {
-            return self.give_up(handle, "the other device has restarted", out);
-        } else if known.streams {
-            connection.tunnel = None;
-            StreamTarget::Port(port)
-        } else {
-            return self.give_up(
-                handle,
-                "its version of kith does not support forwarded ports",
-                out,
-            );
-        };
         connection.attempt += 1;
         connection.epoch = known.epoch;
         connection.detached_at = None;
-        let plain = connection.is_plain();
-        self.use_link(peer, plain, out);
-        out.push(Effect::Open { handle, peer, to });
+        let (attempt, resume) = (connection.attempt, connection.established);
+        let request = TunnelRequest { id: handle, port, attempt, resume };
+        self.use_link(peer, LinkUse::Tunnels, out);
+        out.push(Effect::Open { handle, peer, request });
     }
 
     /// Moves the outgoing tunnels to a new link.
     pub(super) fn linked(&mut self, peer: NodeId, out: &mut Vec<Effect>) {
         self.connections.relay_failures.remove(&peer);
         self.connections.denials.remove(&peer);
-        let moves =
-            |c: &Connection| c.peer == peer && c.role == TunnelSide::Opener && !c.is_plain();
+        let moves = |c: &Connection| c.peer == peer && c.role == TunnelSide::Opener;
         for handle in self.connections.handles(moves) {
             self.attach(handle, out);
         }
@@ -345,13 +322,13 @@ impl Forwarder {
         for node in nodes {
             let Some(card) = node.card.as_ref().and_then(|record| record.card()) else { continue };
             let epoch = card.ver.epoch;
-            let is_tunnel = |c: &Connection| c.peer == node.id && c.established && !c.is_plain();
+            let is_open = |c: &Connection| c.peer == node.id && c.established;
             if node.state == NodeState::Left {
-                for handle in self.connections.handles(|c| is_tunnel(c) && c.epoch <= epoch) {
+                for handle in self.connections.handles(|c| is_open(c) && c.epoch <= epoch) {
                     self.give_up(handle, "kith was stopped on the other device", out);
                 }
             }
-            let outdated = |c: &Connection| is_tunnel(c) && c.is_interrupted() && c.epoch < epoch;
+            let outdated = |c: &Connection| is_open(c) && c.is_interrupted() && c.epoch < epoch;
             for handle in self.connections.handles(outdated) {
                 self.give_up(handle, "the other device has restarted", out);
             }

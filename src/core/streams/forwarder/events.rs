@@ -10,7 +10,7 @@ use kith_mesh::graph::NodeChange;
 use kith_mesh::peers::LinkUse;
 use kith_mesh::record::Record;
 
-use crate::frame::StreamTarget;
+use crate::frame::{StreamTarget, TunnelRequest};
 use crate::offer::{PortOffer, Service};
 
 /// Identifies a stream, or a forwarded connection. The driver chooses this number. The handle of an outgoing
@@ -113,12 +113,7 @@ pub enum Effect {
         to: StreamTarget,
     },
     /// Open a stream for an outgoing connection. It replaces the connection's earlier stream.
-    Open {
-        handle: StreamHandle,
-        peer: NodeId,
-        /// A tunnel, or a plain port if the peer does not support tunnels.
-        to: StreamTarget,
-    },
+    Open { handle: StreamHandle, peer: NodeId, request: TunnelRequest },
     /// Drop a stream without a reason, so that its tunnel tries another one.
     Discard(StreamHandle),
     /// End the stream or connection at once.

@@ -4,7 +4,7 @@ use kith_base::wire::bounded::Text;
 use kith_mesh::Ver;
 use kith_mesh::access::Roster;
 use kith_mesh::graph::NodeChange;
-use kith_mesh::record::Record;
+use kith_mesh::record::{Card, Record};
 use kith_mesh::samples::{id, node, plain_card};
 use kith_mesh::view::NodeState;
 
@@ -13,17 +13,15 @@ use crate::TunnelRequest;
 
 const NOW: Time = Time::from_ms(1000);
 const HOUR: Duration = Duration::from_secs(3600);
-const CURRENT: &str = "streams tunnels";
 
-fn card(n: u8, tags: &str, epoch: u64) -> Record {
-    let tags = Text::new(tags).expect("short");
+fn card(n: u8, epoch: u64) -> Record {
     let label = Text::new(format!("n{n}")).expect("short");
-    let card = Card { tags, label, ..plain_card(n, Ver { epoch, seq: 1 }) };
+    let card = Card { label, ..plain_card(n, Ver { epoch, seq: 1 }) };
     Record::sign(card.into(), &node(n))
 }
 
-fn up(n: u8, tags: &str, direct: bool) -> Event {
-    Event::LinkUp { peer: id(n), card: card(n, tags, 1), direct }
+fn up(n: u8, direct: bool) -> Event {
+    Event::LinkUp { peer: id(n), card: card(n, 1), direct }
 }
 
 fn tell_all(forwarder: &mut Forwarder, event: Event) -> Vec<Effect> {
@@ -59,6 +57,10 @@ fn carry(handle: StreamHandle, path: &[u8]) -> Event {
     Event::Opened { handle, peer: id(2), to }
 }
 
+fn new_tunnel(port: u16) -> StreamTarget {
+    StreamTarget::Tunnel(TunnelRequest { id: port.into(), port, attempt: 1, resume: false })
+}
+
 /// Node `n` asks for its tunnel 7 on a stream with handle `attempt`.
 fn request(n: u8, port: u16, attempt: u64) -> Event {
     let to = StreamTarget::Tunnel(TunnelRequest { id: 7, port, attempt, resume: attempt > 1 });
@@ -68,8 +70,8 @@ fn request(n: u8, port: u16, attempt: u64) -> Event {
 /// A node that is linked with nodes 2 and 3, and has accepted a tunnel of node 2 as connection 1.
 fn serving(offers: &[&str]) -> Forwarder {
     let mut forwarder = forwarder(offers, 0);
-    tell(&mut forwarder, up(2, CURRENT, true));
-    tell(&mut forwarder, up(3, CURRENT, true));
+    tell(&mut forwarder, up(2, true));
+    tell(&mut forwarder, up(3, true));
     let out = tell(&mut forwarder, request(2, 22, 1));
     assert!(matches!(out[..], [Effect::Connect { handle: 1, port: 22, .. }]), "{out:?}");
     forwarder
@@ -89,10 +91,10 @@ fn assert_ends(out: &[Effect], expected: StreamHandle, reason: &str) {
 #[test]
 fn a_port_is_reached_by_whom_it_is_offered_to_and_a_refusal_names_the_setting() {
     let mut forwarder = forwarder(&[&format!("22 for {}", id(2))], 0);
-    tell(&mut forwarder, up(2, STREAMS, true));
-    tell(&mut forwarder, up(3, STREAMS, true));
+    tell(&mut forwarder, up(2, true));
+    tell(&mut forwarder, up(3, true));
     let mut open = |n, port| {
-        let to = StreamTarget::Port(port);
+        let to = new_tunnel(port);
         tell(&mut forwarder, Event::Opened { handle: 7, peer: id(n), to })
     };
     assert!(matches!(open(2, 22)[..], [Effect::Connect { handle: 7, port: 22, .. }]));
@@ -101,16 +103,15 @@ fn a_port_is_reached_by_whom_it_is_offered_to_and_a_refusal_names_the_setting() 
 }
 
 #[test]
-fn streams_are_carried_to_linked_nodes_that_know_them_and_only_so_many() {
+fn streams_are_carried_to_directly_linked_nodes_and_only_so_many() {
     let mut forwarder = forwarder(&[], 2);
-    tell(&mut forwarder, up(3, STREAMS, true));
-    tell(&mut forwarder, up(4, "", true));
-    tell(&mut forwarder, up(7, STREAMS, false));
+    tell(&mut forwarder, up(3, true));
+    tell(&mut forwarder, up(7, false));
     let refused = |out: Vec<Effect>| matches!(out[..], [Effect::Refuse { .. }]);
     let next = id(3);
     let to = StreamTarget::Link;
     assert_eq!(tell(&mut forwarder, carry(1, &[3])), [Effect::PassOn { handle: 1, next, to }]);
-    for path in [&[4][..], &[5], &[1], &[2], &[7], &[]] {
+    for path in [&[5][..], &[1], &[2], &[7], &[]] {
         assert!(refused(tell(&mut forwarder, carry(9, path))), "{path:?}");
     }
     let to = StreamTarget::Carry(List::first_of([id(6)]));
@@ -127,8 +128,12 @@ fn a_connection_waits_for_its_link_and_not_for_ever() {
     let peer = id(2);
     let wanted = |handle| Event::Wanted { handle, to: peer, port: 80 };
     assert_eq!(tell(&mut forwarder, wanted(1)), [Effect::NeedLink(peer)]);
-    let open = Effect::Open { handle: 1, peer, to: StreamTarget::Port(80) };
-    assert_eq!(tell(&mut forwarder, up(2, STREAMS, false)), [open]);
+    let open = Effect::Open {
+        handle: 1,
+        peer,
+        request: TunnelRequest { id: 1, port: 80, attempt: 1, resume: false },
+    };
+    assert_eq!(tell(&mut forwarder, up(2, false)), [open]);
     tell(&mut forwarder, Event::LinkDown { peer });
     tell(&mut forwarder, Event::Ended { handle: 1 });
     tell(&mut forwarder, wanted(2));
@@ -138,8 +143,6 @@ fn a_connection_waits_for_its_link_and_not_for_ever() {
     let unused = Effect::LinkUse { peer, usage: LinkUse::Unused };
     assert_eq!(wake(&mut forwarder, LINK_WITHIN), [no_link, unused]);
     assert_eq!(forwarder.next_wake(), None);
-    tell(&mut forwarder, wanted(3));
-    assert_ends(&tell(&mut forwarder, up(2, "", true)), 3, "does not support");
 }
 
 #[test]
@@ -187,7 +190,7 @@ fn an_interrupted_tunnel_waits_for_the_network_until_its_timeout() {
 #[test]
 fn a_tunnel_is_freed_early_when_its_other_end_is_gone() {
     let graph = |state, epoch| {
-        Event::Nodes(vec![NodeChange { id: id(2), state, card: Some(card(2, CURRENT, epoch)) }])
+        Event::Nodes(vec![NodeChange { id: id(2), state, card: Some(card(2, epoch)) }])
     };
     for (event, reason) in [
         (graph(NodeState::Left, 1), "stopped"),
@@ -214,29 +217,36 @@ fn connections_past_the_limit_are_refused_by_name_but_resumes_are_not() {
         assert!(matches!(tell(&mut forwarder, wanted(handle))[..], [Effect::Open { .. }]));
     }
     assert_ends(&tell(&mut forwarder, wanted(12)), 12, "forward.connections_max");
-    let to = StreamTarget::Port(22);
+    let to = new_tunnel(22);
     let incoming = Event::Opened { handle: 13, peer: id(3), to };
     assert_ends(&tell(&mut forwarder, incoming), 13, "forward.connections_max");
     assert!(matches!(tell(&mut forwarder, request(2, 22, 2))[..], [Effect::Resume { .. }]));
 }
 
 #[test]
-fn the_registry_learns_while_plain_streams_depend_on_a_link() {
-    let mut forwarder = forwarder(&[], 0);
-    let told = |usage| Effect::LinkUse { peer: id(2), usage };
-    assert_eq!(tell_all(&mut forwarder, up(2, STREAMS, false)), [told(LinkUse::PlainStreams)]);
-    tell(&mut forwarder, Event::Wanted { handle: 1, to: id(2), port: 22 });
+fn the_registry_learns_whether_tunnels_or_carried_streams_depend_on_a_link() {
+    let mut forwarder = forwarder(&[], 1);
+    let told = |n, usage| Effect::LinkUse { peer: id(n), usage };
+    assert_eq!(tell_all(&mut forwarder, up(2, false)), []);
+    tell(&mut forwarder, up(3, true));
+    let out = tell_all(&mut forwarder, Event::Wanted { handle: 1, to: id(2), port: 22 });
+    assert_eq!(out[0], told(2, LinkUse::Tunnels));
     tell(&mut forwarder, Event::Established { handle: 1 });
+    let out = tell_all(&mut forwarder, carry(2, &[3]));
+    assert_eq!(out[..2], [told(3, LinkUse::PlainStreams), told(2, LinkUse::PlainStreams)]);
     assert_eq!(wake(&mut forwarder, HOUR), []);
+    tell(&mut forwarder, Event::Ended { handle: 2 });
+    let out = wake(&mut forwarder, HOUR);
+    assert!(out.contains(&told(2, LinkUse::Tunnels)) && out.contains(&told(3, LinkUse::Unused)));
     tell(&mut forwarder, Event::Ended { handle: 1 });
-    assert_eq!(wake(&mut forwarder, HOUR), [told(LinkUse::Unused)]);
+    assert_eq!(wake(&mut forwarder, HOUR), [told(2, LinkUse::Unused)]);
 }
 
 #[test]
 fn the_web_ui_needs_a_grant_which_no_offer_implies_and_which_opens_no_port() {
     let mut forwarder = forwarder(&["22", "8100"], 0);
-    tell(&mut forwarder, up(2, CURRENT, true));
-    tell(&mut forwarder, up(3, CURRENT, true));
+    tell(&mut forwarder, up(2, true));
+    tell(&mut forwarder, up(3, true));
     assert_ends(&tell(&mut forwarder, request(2, WEB_UI_PORT, 1)), 1, NOT_GRANTED);
     tell(&mut forwarder, Event::WebUiGrants([id(2)].into()));
     assert_ends(&tell(&mut forwarder, request(3, WEB_UI_PORT, 1)), 1, NOT_GRANTED);
@@ -257,7 +267,7 @@ fn a_replica_reaches_only_ports_that_name_it_and_loses_its_other_connections() {
     let access = Access { roster: Some(roster.into()), ..Access::default() };
     assert_ends(&tell(&mut forwarder, Event::Access(access.into())), 1, "offer");
     let mut open = |handle, n, port| {
-        tell(&mut forwarder, Event::Opened { handle, peer: id(n), to: StreamTarget::Port(port) })
+        tell(&mut forwarder, Event::Opened { handle, peer: id(n), to: new_tunnel(port) })
     };
     assert_ends(&open(7, 2, 22), 7, "forward.offer");
     assert!(matches!(open(8, 2, 23)[..], [Effect::Connect { port: 23, .. }]));

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use kith_mesh::Time;
 
-use super::text;
+use super::{text, tunnel_to};
 use crate::pacing::Quantum;
 use crate::{Multiplexer, Outgoing, Read, StreamFrame, StreamId, StreamTarget};
 
@@ -53,7 +53,7 @@ fn loss_probes(to: StreamTarget, bytes: usize) -> Vec<StreamFrame> {
 
 #[test]
 fn a_keystroke_has_a_loss_probe_but_uploads_and_relayed_heartbeats_have_none() {
-    let port = StreamTarget::Port(22);
+    let port = tunnel_to(22);
     assert_eq!(loss_probes(port.clone(), 36), [StreamFrame::Credit { stream: 0, bytes: 0 }]);
     assert_eq!(loss_probes(port.clone(), 10 * Quantum::MIN.frame_bytes()), []);
     assert_eq!(loss_probes(port, 1_000_000), [], "its last frame is cut short by its credit");
@@ -63,7 +63,7 @@ fn a_keystroke_has_a_loss_probe_but_uploads_and_relayed_heartbeats_have_none() {
 
 #[test]
 fn a_loss_probe_is_accepted_without_an_answer_even_after_its_stream_has_ended() {
-    let to = StreamTarget::Port(22);
+    let to = tunnel_to(22);
     let probe = loss_probes(to.clone(), 1).remove(0);
     let mut receiver = Multiplexer::new(false);
     receiver.received(StreamFrame::Open { stream: 0, to }).expect("valid");

@@ -230,7 +230,6 @@ fn stream_frames_keep_their_bytes() {
         "stream",
         Frame::Stream,
         &[
-            ("open-port", open(StreamTarget::Port(8_080))),
             ("open-link", open(StreamTarget::Link)),
             ("open-carry", open(StreamTarget::Carry(list([ALICE, BOB])))),
             ("accept", StreamFrame::Accept { stream }),

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use kith_base::wire::bounded::Text;
 use kith_mesh::record::{Card, Crypto, Record};
 use kith_mesh::seeded_rng::SeededRng;
 use kith_mesh::{Core, NodeId, Time, Ver};
@@ -77,9 +76,8 @@ impl Node {
 
     pub fn card(&self) -> Record {
         let key = Key(self.index as u8);
-        let tags = Text::new("streams tunnels").unwrap();
         let ver = Ver { epoch: self.boot, seq: 1 };
-        Record::sign(Card { key: key.key(), tags, ver, ..Card::default() }.into(), &key)
+        Record::sign(Card { key: key.key(), ver, ..Card::default() }.into(), &key)
     }
 
     pub fn peer(&self) -> NodeId {
@@ -155,9 +153,10 @@ impl Node {
     fn perform(&mut self, now: Time, effects: Vec<Effect>, links: &mut [Link]) {
         for effect in effects {
             match effect {
-                Effect::Open { handle, to: to @ StreamTarget::Tunnel(request), .. } => {
+                Effect::Open { handle, request, .. } => {
                     let link = self.link.expect("the core knows a link");
-                    let id = links[link].ends[self.index].open(to).unwrap();
+                    let id =
+                        links[link].ends[self.index].open(StreamTarget::Tunnel(request)).unwrap();
                     self.attach(handle, Stream { link, id, attempt: request.attempt }, links);
                 }
                 Effect::Refuse { handle, why } | Effect::GiveUp { handle, why } => {
