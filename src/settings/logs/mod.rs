@@ -222,22 +222,9 @@ fn cut(mut text: String) -> String {
 }
 
 /// The target under which users know a module, such as `kith::net::tls` for `kith_net::tls`. Levels
-/// and the bundle of `doctor` select lines by it, so it stays as released when a module moves.
+/// and the bundle of `doctor` select lines by it.
 fn public_target(module: &str) -> Cow<'_, str> {
-    const PREFIXES: [(&str, &str); 8] = [
-        ("kith_actors::alarms", "kith::alarms"),
-        ("kith_actors::hooks", "kith::hooks"),
-        ("kith_settings::logs", "kith::logs"),
-        ("kith_os::linux", "kith_os::sys"),
-        ("kith_os::macos", "kith_os::sys"),
-        ("kith_os::windows", "kith_os::sys"),
-        ("kith_os", "kith_os"),
-        ("kith_", "kith::"),
-    ];
-    let renamed = PREFIXES
-        .iter()
-        .find_map(|(prefix, public)| Some([public, module.strip_prefix(prefix)?].concat()));
-    renamed.map_or(module.into(), Cow::from)
+    module.strip_prefix("kith_").map_or(module.into(), |rest| format!("kith::{rest}").into())
 }
 
 impl Log for Logs {
@@ -302,22 +289,21 @@ mod tests {
     }
 
     #[test]
-    fn targets_stay_as_released() {
-        let logs = logs("off,kith::net=info,kith::logs=info,kith_os=info");
+    fn the_target_of_every_crate_begins_with_kith() {
+        let logs = logs("off,kith::net=info,kith::settings::logs=info,kith::os=info");
         for module in ["kith_net::tls", "kith_store", module_path!(), "kith_os::dir"] {
             say(&logs, Level::Info, module, "text");
         }
         let targets = Vec::from_iter(logs.lines.borrow().iter().map(|line| line.target.clone()));
-        assert_eq!(targets, ["kith::net::tls", "kith::logs::tests", "kith_os::dir"]);
+        assert_eq!(targets, ["kith::net::tls", "kith::settings::logs::tests", "kith::os::dir"]);
         assert!(logs.enabled(&Metadata::builder().target("kith_net").build()));
         assert!(!logs.enabled(&Metadata::builder().target("kith_api").build()));
         for (module, target) in [
             ("kith::daemon", "kith::daemon"),
-            ("kith_actors::alarms", "kith::alarms"),
-            ("kith_actors::hooks::worker", "kith::hooks::worker"),
+            ("kith_actors::hooks::worker", "kith::actors::hooks::worker"),
             ("kith_actors::folders::events", "kith::actors::folders::events"),
             ("kith_api::hooks", "kith::api::hooks"),
-            ("kith_os::linux::fs::watch", "kith_os::sys::fs::watch"),
+            ("kith_os::linux::fs::watch", "kith::os::linux::fs::watch"),
             ("actix_http::h1", "actix_http::h1"),
         ] {
             assert_eq!(public_target(module), target);
