@@ -57,16 +57,12 @@ pub struct ConfiguredHook {
     /// The folders that it is limited to; empty for all.
     pub folders: Vec<String>,
     /// The tags that a node must have.
-    #[serde(default)]
     pub tags: Vec<String>,
     /// The topics that it is limited to; empty for all.
-    #[serde(default)]
     pub topics: Vec<String>,
     /// Who may run it as a query.
-    #[serde(default)]
     pub allow: Vec<String>,
     /// The names in `allow` that are not on the member list.
-    #[serde(default)]
     pub unknown_names: Vec<String>,
     /// How long a node must be away to count as down, in seconds.
     pub hold_s: f64,

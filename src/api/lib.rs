@@ -43,6 +43,7 @@ pub use files::{pieces, resolve_file, tickets};
 pub use forwards::tunnel;
 pub use http::access::Token;
 pub use http::guard::REQUEST_TIMEOUT;
+pub use http::proof;
 pub use http::server::{ApiError, RunningApi, serve};
 pub use kith_actors::services::Services;
 pub use members::{invitation, join_info};

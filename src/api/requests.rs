@@ -145,7 +145,6 @@ pub struct Ping {
     /// The round trip, microseconds.
     pub rtt_us: u32,
     /// The number of links on the way.
-    #[serde(default)]
     pub hops: usize,
 }
 
@@ -174,8 +173,7 @@ pub struct Steered {
 pub struct Shouted {
     /// The number of links over which the text was sent.
     pub links: usize,
-    /// Whether another device confirmed it within a second. Versions before 0.5 never do.
-    #[serde(default)]
+    /// Whether another device confirmed it within a second.
     pub confirmed: bool,
 }
 
@@ -194,7 +192,6 @@ pub struct Leaving {
     /// Always true.
     pub stopping: bool,
     /// How the node gets back into the network at its next start. Null if the settings files have errors.
-    #[serde(default)]
     pub rejoin: Option<Rejoin>,
 }
 
@@ -443,6 +440,10 @@ pub struct AskSession {
 pub struct Session {
     /// The key that every later request must send in the header `X-Kith-Page`, together with the cookie.
     pub page_key: String,
+    /// Never send this. A restart ends the page key. The next one is the HMAC-SHA-256, in
+    /// lower-case hex digits and with this text as the key, of the header `X-Kith-Run` of the 401
+    /// response.
+    pub seed: String,
     /// The node that the web UI shows.
     pub id: HexId,
     /// The label of that node.

@@ -3,6 +3,7 @@
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use kith_os::Op;
 use kith_os::space::Space;
@@ -18,6 +19,9 @@ pub const LOCK: &str = "lock";
 pub const TOKEN: &str = "control.token";
 /// A short-lived file for testing what the disk supports.
 const PROBE: &str = "probe";
+/// A command holds the lock for an instant to see whether it is free, which must not fail a start.
+const LOCK_RETRIES: usize = 10;
+const LOCK_PAUSE: Duration = Duration::from_millis(20);
 
 /// Why the state directory or a file in it cannot be used. Existing files are unchanged.
 #[derive(Debug, thiserror::Error)]
@@ -193,13 +197,13 @@ impl StateDir {
         keeps_modes(&self.path)
     }
 
-    /// Creates a token for the control API (64 hex digits) and writes it to [`TOKEN`] with mode 0600. This
-    /// invalidates the previous token. If the disk accepts no writes, the previous token remains valid, so
-    /// that the verbs can use it.
+    /// Creates a token for the control API (64 hex digits in upper case) and writes it to [`TOKEN`]
+    /// with mode 0600. This invalidates the previous token. If the disk accepts no writes, the
+    /// previous token remains valid, so that the verbs can use it.
     pub fn token(&self) -> Result<String, StateError> {
         let bytes =
             super::random_secret().map_err(|e| StateError::at(&self.path.join(TOKEN), e))?;
-        let token: String = bytes.iter().map(|b| format!("{b:02x}")).collect();
+        let token: String = bytes.iter().map(|b| format!("{b:02X}")).collect();
         match self.write_atomic(TOKEN, token.as_bytes(), 0o600, Durability::Cached) {
             Err(error) if error.takes_no_writes() => {
                 let old = self.read_small(TOKEN).map(|old| old.trim().to_owned());
@@ -208,6 +212,12 @@ impl StateDir {
             written => written.map(|()| token),
         }
     }
+}
+
+/// Whether a daemon before version 0.7 has made this token, which it wrote in lower case. Unlike
+/// anything that is said on the control port, another user cannot fake this.
+pub fn is_older_token(token: &str) -> bool {
+    token.contains(char::is_lowercase)
 }
 
 /// Whether the disk of a directory stores file permissions. FAT and many shared folders give all files the same
@@ -233,7 +243,14 @@ fn take_lock(dir: &Path) -> Result<File, StateError> {
         }
         opened => (opened?, true),
     };
-    match kith_os::lock::try_lock(&file) {
+    let mut locked = kith_os::lock::try_lock(&file);
+    for _ in 0..LOCK_RETRIES {
+        if matches!(locked, Err(TryLockError::WouldBlock)) {
+            std::thread::sleep(LOCK_PAUSE);
+            locked = kith_os::lock::try_lock(&file);
+        }
+    }
+    match locked {
         Ok(()) => {}
         Err(TryLockError::WouldBlock) => {
             return Err(StateError::Held { path: dir.to_owned(), pid: pid_in(&mut file) });
@@ -312,6 +329,18 @@ mod tests {
     }
 
     #[test]
+    fn a_command_that_tests_the_lock_does_not_fail_a_start() {
+        let tmp = tempfile::tempdir().unwrap();
+        let test = File::create(tmp.path().join(LOCK)).unwrap();
+        test.lock_shared().unwrap();
+        std::thread::spawn(move || {
+            std::thread::sleep(Duration::from_millis(2));
+            test.unlock().unwrap();
+        });
+        StateDir::open(tmp.path()).unwrap();
+    }
+
+    #[test]
     fn only_the_owner_may_look_inside() {
         let tmp = tempfile::tempdir().unwrap();
         let dir = StateDir::open(tmp.path().join("s")).unwrap();
@@ -321,6 +350,7 @@ mod tests {
         assert_eq!(mode(&dir.path().join(LOCK)), 0o600);
         assert_eq!(fs::read_to_string(dir.path().join(TOKEN)).unwrap(), token);
         assert_eq!(token.len(), 64);
+        assert!(!is_older_token(&token));
         assert_ne!(dir.token().unwrap(), token, "each start has its own");
 
         let checked_out = tmp.path().join("alice");

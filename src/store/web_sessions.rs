@@ -1,4 +1,5 @@
-//! The sign-ins of the web UI. The file has only hashes of their secrets, so a copy of it signs nobody in.
+//! The sign-ins of the web UI. The file has only hashes of their cookies, so a copy of it signs
+//! nobody in.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -18,8 +19,6 @@ const BYTES_MAX: u64 = 1 << 20;
 pub struct WebSessions {
     /// The control port at which browsers signed in.
     pub port: u16,
-    /// The keys of unused sign-in links, oldest first.
-    pub keys: VecDeque<SessionSecret>,
     /// The sessions, least recently used first.
     pub sessions: VecDeque<WebSession>,
     /// The host names of other nodes' web UIs, least recently opened first.
@@ -32,15 +31,16 @@ pub struct SessionSecret {
     /// Its SHA-256 in hex digits.
     pub hash: String,
     pub created_ms: u64,
-    /// The grant through which alone it works; none for a browser on this machine.
+    /// The grant and host name through which alone it works; none for a browser on this machine.
     pub grant: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WebSession {
     pub cookie: SessionSecret,
-    /// The SHA-256 of the page key in hex digits.
-    pub page_hash: String,
+    /// The secret from which page keys are derived. Empty in a file of version 0.6.
+    #[serde(default)]
+    pub seed: String,
 }
 
 /// The name under which browsers on this machine reach the web UI of another node.

@@ -4,9 +4,11 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
+use aws_lc_rs::hmac;
+use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 
-use crate::common::{Node, node, wait_until};
+use crate::common::{Node, node, text, wait_until};
 
 /// What a browser keeps for one origin.
 #[derive(Clone)]
@@ -16,6 +18,7 @@ struct Tab {
     port: u16,
     cookie: String,
     page_key: String,
+    seed: String,
 }
 
 struct Response {
@@ -51,7 +54,8 @@ impl Tab {
         let link = link.trim().strip_prefix("http://").expect(link);
         let (host, key) = link.split_once("/#").expect(link);
         let port = host.rsplit_once(':').unwrap().1.parse().unwrap();
-        (Tab { host: host.into(), port, cookie: "a=b".into(), page_key: "a".into() }, key.into())
+        let [cookie, page_key, seed] = ["a=b", "a", "a"].map(String::from);
+        (Tab { host: host.into(), port, cookie, page_key, seed }, key.into())
     }
 
     fn open(link: &str) -> Tab {
@@ -64,11 +68,25 @@ impl Tab {
         assert_eq!(response.status, 200, "{}", response.head);
         let cookie = response.head.lines().find_map(|line| line.strip_prefix("set-cookie: "));
         let cookie = cookie.unwrap().split(';').next().unwrap().to_owned();
-        Tab { cookie, page_key: response.json()["page_key"].as_str().unwrap().into(), ..self }
+        let session = response.json();
+        Tab { cookie, page_key: text(&session["page_key"]), seed: text(&session["seed"]), ..self }
+    }
+
+    /// This tab with the page key for the current run, which the web UI derives after a refusal.
+    fn resumed(&self) -> Tab {
+        let head = self.get("status").head;
+        let Some(run) = head.lines().find_map(|line| line.strip_prefix("x-kith-run: ")) else {
+            return self.clone();
+        };
+        let seed = hmac::Key::new(hmac::HMAC_SHA256, self.seed.as_bytes());
+        Tab {
+            page_key: HEXLOWER.encode(hmac::sign(&seed, run.as_bytes()).as_ref()),
+            ..self.clone()
+        }
     }
 
     fn send(&self, request: &str, headers: &str, body: &str) -> Response {
-        let Tab { host, port, cookie, page_key } = self;
+        let Tab { host, port, cookie, page_key, .. } = self;
         let mut socket = TcpStream::connect(("127.0.0.1", *port)).unwrap();
         socket.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
         let request = format!(
@@ -108,7 +126,8 @@ impl Tab {
     fn with_session_of(&self, other: &Tab) -> Tab {
         let name = self.cookie.split_once('=').unwrap().0;
         let value = other.cookie.split_once('=').unwrap().1;
-        Tab { cookie: format!("{name}={value}"), page_key: other.page_key.clone(), ..self.clone() }
+        let cookie = format!("{name}={value}");
+        Tab { cookie, host: self.host.clone(), port: self.port, ..other.clone() }.resumed()
     }
 }
 
@@ -241,17 +260,27 @@ fn a_removed_member_loses_access_and_a_replacement_inherits_none() {
 
 #[test]
 #[ignore = "full: slow"]
-fn a_remote_sign_in_survives_a_restart_of_either_node() {
+fn a_remote_sign_in_survives_a_restart_of_either_node_but_nothing_that_its_tab_sends_does() {
     let nas = node("nas").start();
     let laptop = joining("laptop", &nas);
     let tab = granted(&nas, &laptop);
+    let dir = nas.home.path().join("papers");
+    std::fs::create_dir(&dir).unwrap();
+    nas.tell(&["folder", "add", dir.to_str().unwrap()]);
+    let saved = tab.post("save", &json!({"path": dir, "archive": true})).json();
+    let download = format!("GET {}", text(&saved["url"]));
+    assert_eq!(tab.send(&download, "", "").status, 200);
+    let (unused, key) = Tab::at(&laptop.tell(&["open", "nas"]));
     let laptop = node("laptop").at(laptop.kill()).joins(nas.addr).start();
-    wait_until("the session", || tab.status() == 200);
+    wait_until("the session", || tab.resumed().status() == 200);
+    assert_eq!(tab.status(), 401);
+    assert_eq!(tab.send(&download, "", "").status, 404);
+    assert_eq!(unused.post("session", &json!({"key": key})).status, 401);
     let nas = node("nas").at(nas.kill()).joins(laptop.addr).start();
-    wait_until("the session", || tab.status() == 200);
+    wait_until("the session", || tab.resumed().status() == 200);
     nas.tell(&["open", "--revoke", "laptop"]);
     let nas = node("nas").at(nas.kill()).joins(laptop.addr).start();
-    wait_until("the refusal", || tab.status() == 401);
+    wait_until("the refusal", || tab.resumed().status() == 401);
     assert_eq!(grants(&nas), json!([]));
 }
 
@@ -264,15 +293,37 @@ fn a_local_sign_in_keeps_its_port_and_a_sign_out_lasts() {
     let file = nas.state.join("control.addr");
     let written = || std::fs::metadata(&file).unwrap().modified().unwrap();
     let before = written();
+    let (unused, key) = Tab::at(&nas.tell(&["open"]));
     let nas = node("nas").at(nas.kill()).start();
-    assert_eq!((kept.status(), left.status()), (200, 401));
+    assert_eq!(kept.status(), 401, "the tab has sent this while the daemon was stopped");
+    assert_eq!(unused.post("session", &json!({"key": key})).status, 401);
+    assert_eq!((kept.resumed().status(), left.resumed().status()), (200, 401));
     wait_until("scripts see a new control.addr", || written() > before);
 
     // Whoever took the port may have received the secrets of an open tab.
     let home = nas.kill();
     let _taken = TcpListener::bind(("127.0.0.1", kept.port)).unwrap();
     let nas = node("nas").at(home).start();
-    assert_eq!(Tab { port: control_port(&nas), ..kept }.status(), 401);
+    assert_eq!(Tab { port: control_port(&nas), ..kept }.resumed().status(), 401);
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn signing_out_also_ends_the_sessions_on_other_devices() {
+    let nas = node("nas").start();
+    let laptop = joining("laptop", &nas);
+    let remote = granted(&nas, &laptop);
+    let events = remote.events();
+    let local = Tab::open(&laptop.tell(&["open"]));
+    assert_eq!(local.send("DELETE /api/v1/session", "", "").status, 204);
+    assert_eq!(remote.status(), 421);
+    events.assert_ends();
+
+    let laptop = node("laptop").at(laptop.kill()).joins(nas.addr).start();
+    assert_eq!(remote.status(), 421);
+    wait_until("a link", || laptop.sees(&nas.id) == "alive");
+    let again = Tab::open(&laptop.tell(&["open", "nas"]));
+    assert_eq!((again.status(), again.with_session_of(&remote).status()), (200, 401));
 }
 
 #[test]

@@ -57,26 +57,28 @@ pub struct SaveLinks {
 
 struct SaveLink {
     key: String,
+    /// The run for which alone it works, because a tab may send it while a daemon is stopped.
+    run: String,
     path: PathBuf,
     used: Instant,
 }
 
 impl SaveLinks {
-    pub(crate) fn make(&self, path: PathBuf, now: Instant) -> Result<String, Failure> {
+    pub(crate) fn make(&self, path: PathBuf, run: String, now: Instant) -> Result<String, Failure> {
         let key = random_text()?;
         let mut links = self.links.lock();
         if links.len() >= LINKS_MAX {
             links.pop_front();
         }
-        links.push_back(SaveLink { key: key.clone(), path, used: now });
+        links.push_back(SaveLink { key: key.clone(), run, path, used: now });
         Ok(key)
     }
 
     /// The file of a link. Renews the link's lifetime.
-    pub(crate) fn find(&self, key: &str, now: Instant) -> Option<PathBuf> {
+    pub(crate) fn find(&self, key: &str, run: &str, now: Instant) -> Option<PathBuf> {
         let mut links = self.links.lock();
         links.retain(|link| now.duration_since(link.used) < LINK_LIFE);
-        let at = links.iter().position(|link| fits(&link.key, key).into())?;
+        let at = links.iter().position(|link| link.run == run && fits(&link.key, key).into())?;
         let link = links.remove(at)?;
         let path = link.path.clone();
         links.push_back(SaveLink { used: now, ..link });
@@ -130,7 +132,11 @@ pub struct FileLink {
     pub url: Option<String>,
 }
 
-async fn save(context: web::Data<ApiContext>, body: web::Json<AskSave>) -> Answer<FileLink> {
+async fn save(
+    context: web::Data<ApiContext>,
+    request: HttpRequest,
+    body: web::Json<AskSave>,
+) -> Answer<FileLink> {
     let (path, archive) = (absolute(&body.path)?, body.archive);
     let folders = ask("folders", &context.services.folders, FoldersWanted).await?;
     let mut roots: Vec<PathBuf> = folders.into_iter().map(|folder| folder.path).collect();
@@ -145,7 +151,8 @@ async fn save(context: web::Data<ApiContext>, body: web::Json<AskSave>) -> Answe
         Ok((!directory || archive, path))
     });
     let (linked, path) = found.await.map_err(|error| cannot_read(&body.path, &error))?;
-    let link = || Ok(format!("{LINKS}{}", context.links.make(path, Instant::now())?));
+    let run = context.sessions.scope(&request).run;
+    let link = || Ok(format!("{LINKS}{}", context.links.make(path, run, Instant::now())?));
     answer(FileLink { url: linked.then(link).transpose()? })
 }
 
@@ -166,7 +173,8 @@ async fn saved(
     linked: web::Path<Linked>,
     request: HttpRequest,
 ) -> Result<HttpResponse, Failure> {
-    let Some(path) = context.links.find(&linked.key, Instant::now()) else {
+    let run = context.sessions.scope(&request).run;
+    let Some(path) = context.links.find(&linked.key, &run, Instant::now()) else {
         let why = "it expired after an hour without use, or kith has restarted";
         let (status, remedy) = (StatusCode::NOT_FOUND, "download the file again from the web UI");
         return Err(Failure::new(status, Code::NotFound, "this link does not work", why, remedy));
@@ -306,17 +314,17 @@ mod tests {
     #[test]
     fn links_are_bounded_and_end() {
         let (links, now) = (SaveLinks::default(), Instant::now());
-        let first = links.make("/a".into(), now).unwrap();
-        assert_eq!(links.find(&first, now), Some("/a".into()));
-        assert_eq!(links.find("", now), None);
+        let first = links.make("/a".into(), "run".into(), now).unwrap();
+        assert_eq!(links.find(&first, "run", now), Some("/a".into()));
+        assert_eq!(links.find("", "run", now), None);
         let half = now + LINK_LIFE / 2;
-        assert!(links.find(&first, half).is_some(), "its life begins anew");
-        assert!(links.find(&first, now + LINK_LIFE).is_some());
-        assert!(links.find(&first, now + LINK_LIFE * 3).is_none());
-        let first = links.make("/a".into(), now).unwrap();
+        assert!(links.find(&first, "run", half).is_some(), "its life begins anew");
+        assert!(links.find(&first, "run", now + LINK_LIFE).is_some());
+        assert!(links.find(&first, "run", now + LINK_LIFE * 3).is_none());
+        let first = links.make("/a".into(), "run".into(), now).unwrap();
         for _ in 0..LINKS_MAX {
-            links.make("/b".into(), now).unwrap();
+            links.make("/b".into(), "run".into(), now).unwrap();
         }
-        assert!(links.find(&first, now).is_none(), "it made room");
+        assert!(links.find(&first, "run", now).is_none(), "it made room");
     }
 }

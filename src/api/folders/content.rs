@@ -132,11 +132,13 @@ pub(super) async fn find(
 
 async fn folder_key(
     context: web::Data<ApiContext>,
+    request: HttpRequest,
     body: web::Json<AskAboutFolder>,
 ) -> Answer<FolderKey> {
     let what = format!("cannot read {}", body.folder);
     let found = find(&context, PathBuf::from(&*expand_home(&body.folder)?), &what).await?;
-    answer(FolderKey { key: context.links.make(found.root, Instant::now())? })
+    let run = context.sessions.scope(&request).run;
+    answer(FolderKey { key: context.links.make(found.root, run, Instant::now())? })
 }
 
 async fn folder_content(
@@ -149,7 +151,7 @@ async fn folder_content(
         let is_plain = path.components().all(|part| part != Component::ParentDir);
         if !context
             .links
-            .find(key, Instant::now())
+            .find(key, &context.sessions.scope(&request).run, Instant::now())
             .is_some_and(|top| is_plain && path.starts_with(top))
         {
             let why = "its key has expired, or is for another folder";

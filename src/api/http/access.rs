@@ -24,6 +24,11 @@ impl Token {
     pub fn fits(&self, shown: &[u8]) -> bool {
         !self.0.is_empty() && bool::from(self.0.as_bytes().ct_eq(shown))
     }
+
+    /// Answers a command's challenge; see [`super::proof`].
+    pub(super) fn prove(&self, challenge: &str, ends: &str) -> Option<String> {
+        super::proof::prove(&self.0, challenge, ends)
+    }
 }
 
 impl fmt::Debug for Token {

@@ -6,15 +6,18 @@ use actix_web::HttpMessage;
 use actix_web::body::BoxBody;
 use actix_web::dev::{ServiceRequest, ServiceResponse};
 use actix_web::http::ConnectionType;
-use actix_web::http::header::{AUTHORIZATION, CONTENT_LENGTH, HOST, ORIGIN};
+use actix_web::http::header::{
+    AUTHORIZATION, CONTENT_LENGTH, HOST, HeaderName, HeaderValue, ORIGIN,
+};
 use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::Next;
-use actix_web::{Error, ResponseError, web};
+use actix_web::{Error, HttpResponse, ResponseError, web};
 use kith_mesh::NodeId;
 use kith_store::unix_ms;
 use kith_text::program::KITH;
 
 use super::access::{Authority, Credentials, grant_of, only};
+use super::proof::{self, CHALLENGE_HEADER, PROOF_HEADER};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure, set_security_headers};
 use crate::files::save;
@@ -22,7 +25,7 @@ use crate::routes::limits_of;
 use crate::ui::page;
 use crate::ui::remote_ui::{self, proxy};
 use crate::ui::session::cookie_name;
-use crate::ui::sessions::{PAGE_HEADER, SESSION, cookies};
+use crate::ui::sessions::{PAGE_HEADER, RUN_HEADER, SESSION, cookies};
 
 /// Maximum time from the header of a request to its answer, unless its operation is patient.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -34,8 +37,10 @@ const OPEN: [&str; 2] = ["/healthz", "/readyz"];
 /// Which node answers a request that passed the checks.
 enum Admitted {
     Here(Credentials),
-    /// That node checks the credentials.
-    Remote(NodeId),
+    /// The node with this host name checks the credentials.
+    Remote(NodeId, String),
+    /// A command has sent a challenge, and gets this proof.
+    Proof(String),
 }
 
 /// Admits or refuses a request, limits its duration, and sets the common headers.
@@ -47,9 +52,13 @@ pub async fn guard(
     let limits = limits_of(req.method(), req.path());
     let shown = match admit(&context, &req, limits.body_max) {
         Ok(Admitted::Here(shown)) => shown,
-        Ok(Admitted::Remote(node)) => {
+        Ok(Admitted::Proof(proof)) => {
+            let response = HttpResponse::NoContent().insert_header((PROOF_HEADER, proof)).finish();
+            return Ok(req.into_response(response));
+        }
+        Ok(Admitted::Remote(node, host)) => {
             let (request, payload) = req.into_parts();
-            let mut response = proxy::forward(&context, node, &request, payload).await;
+            let mut response = proxy::forward(&context, node, host, &request, payload).await;
             set_security_headers(response.headers_mut());
             response.head_mut().set_connection_type(ConnectionType::Close);
             return Ok(ServiceResponse::new(request, response));
@@ -57,6 +66,10 @@ pub async fn guard(
         Err(failure) => {
             log::debug!("refused {} {}: {failure}", req.method(), req.path());
             let mut refused = failure.error_response();
+            if refused.status() == StatusCode::UNAUTHORIZED {
+                let run = HeaderValue::try_from(context.sessions.scope(req.request()).run)?;
+                refused.headers_mut().insert(HeaderName::from_static(RUN_HEADER), run);
+            }
             refused.head_mut().set_connection_type(ConnectionType::Close);
             return Ok(req.into_response(refused));
         }
@@ -96,9 +109,19 @@ fn admit(context: &ApiContext, req: &ServiceRequest, body_max: usize) -> Result<
     }
     match remote {
         Some(_) if context.drain.has_begun() => Err(Failure::stopping()),
-        Some(node) => Ok(Admitted::Remote(node)),
+        Some(node) => Ok(Admitted::Remote(node, host.name)),
+        None if req.headers().contains_key(CHALLENGE_HEADER) => {
+            let refused = || denied(StatusCode::UNAUTHORIZED, "the challenge is not valid");
+            prove(context, req).map(Admitted::Proof).ok_or_else(refused)
+        }
         None => admit_here(context, req, body_max).map(Admitted::Here),
     }
+}
+
+/// The answer to a valid challenge. A connection through the mesh has no address, and gets none.
+fn prove(context: &ApiContext, req: &ServiceRequest) -> Option<String> {
+    let ends = proof::ends(req.peer_addr()?, context.addr);
+    context.facts.token.prove(only(req.headers(), CHALLENGE_HEADER)?, &ends)
 }
 
 /// Checks the credentials and length of a request, and whether the daemon is shutting down. Returns the credentials, or
@@ -145,7 +168,8 @@ fn session(context: &ApiContext, req: &ServiceRequest) -> Option<String> {
     };
     let request = req.request();
     let mut shown = cookies(request, &cookie_name(context, request)).into_iter();
-    shown.find(|cookie| context.sessions.knows(cookie, page, grant_of(request), unix_ms()))
+    let scope = context.sessions.scope(request);
+    shown.find(|cookie| context.sessions.knows(cookie, page, &scope, unix_ms()))
 }
 
 fn misdirected() -> Failure {

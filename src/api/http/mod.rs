@@ -4,4 +4,5 @@ pub(super) mod access;
 pub(super) mod bodies;
 pub(super) mod connections;
 pub(super) mod guard;
+pub mod proof;
 pub(super) mod server;

@@ -132,7 +132,7 @@ pub(crate) fn serve_at(
 ) -> Result<RunningApi, ApiError> {
     let Endpoint { listener, addr, twin, exclusive, state } = endpoint;
     let cannot = |source| ApiError::Listen { addr, source };
-    let sessions = state.map(|state| Sessions::load(state, addr.port(), exclusive));
+    let sessions = Sessions::load(state, addr.port(), exclusive).map_err(cannot)?;
     let uploads = Uploads::new(facts.downloads.clone(), &facts.id.short());
     let context = web::Data::new(ApiContext {
         services,
@@ -143,7 +143,7 @@ pub(crate) fn serve_at(
         places: Default::default(),
         hosts: AllowedHosts::of(addr).with_subdomains(exclusive),
         addr,
-        sessions: sessions.unwrap_or_default(),
+        sessions,
         links: Default::default(),
         tickets: Default::default(),
         uploads: Arc::new(uploads),

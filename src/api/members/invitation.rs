@@ -54,7 +54,6 @@ pub struct Invitation {
     /// join with the invitation alone.
     pub known_only: bool,
     /// Whether all addresses are private, so that the invitation does not work across the internet.
-    #[serde(default)]
     pub private_only: bool,
     /// The router's response to the request for a forwarded port; absent if no router was asked or it has not answered
     /// yet.

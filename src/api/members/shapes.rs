@@ -116,7 +116,6 @@ pub struct RemovedMember {
     /// The members whose removal `since_ms` has undone.
     pub restored: Vec<String>,
     /// The encrypted replicas that get no data until they have a new recovery code.
-    #[serde(default)]
     pub need_new_code: Vec<String>,
     /// Number of open invitations revoked on this node. Other admins revoke theirs when they learn of the removal.
     pub revoked_invitations: usize,

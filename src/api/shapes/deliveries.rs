@@ -48,13 +48,10 @@ pub struct Delivery {
     /// Whether the last download of an incoming file ended because its sender did not serve it.
     pub refused: bool,
     /// Whether the recipient has it in its holding area, so that it can be received without the sender.
-    #[serde(default)]
     pub held: bool,
     /// Whether it is expected there soon, if both devices stay online.
-    #[serde(default)]
     pub arriving: bool,
     /// Whether a later message has taken its place.
-    #[serde(default)]
     pub superseded: bool,
     /// The ticket of an incoming file.
     pub ticket: Option<String>,

@@ -141,7 +141,6 @@ pub struct Pushed {
     #[serde(flatten)]
     pub letter: Letter,
     /// Warnings for the sender, especially if the identity of the recipient is uncertain. May contain hostile text.
-    #[serde(default)]
     pub warnings: Vec<String>,
 }
 
@@ -215,10 +214,8 @@ pub struct Exchanged {
     /// Unix milliseconds when a sent message was written, or when a received message arrived.
     pub at_ms: u64,
     /// Unix milliseconds when it was written, according to its sender.
-    #[serde(default)]
     pub created_ms: u64,
     /// Of two received messages, the one that was written later has the higher number; 0 for a sent message.
-    #[serde(default)]
     pub order: u64,
     /// Its text, hostile until escaped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -291,15 +288,12 @@ pub struct Inbox {
     /// The messages, oldest first.
     pub letters: Vec<Received>,
     /// Number of all unread messages, including the messages in this response and those leased to other callers.
-    #[serde(default)]
     pub unread: u64,
     /// Number of unread messages that are not leased, so that the next request gets them. If the request names a node
     /// in `with`, only messages from that node count.
-    #[serde(default)]
     pub more: u64,
     /// Number of unread messages that are leased to other callers. If the request names a node in `with`, only messages
     /// from that node count.
-    #[serde(default)]
     pub lent: u64,
 }
 
@@ -322,7 +316,6 @@ pub struct Received {
     /// Unix milliseconds when it was written, according to its sender.
     pub created_ms: u64,
     /// Of two messages of one sender, the one that was written later has the higher number, whatever the clocks say.
-    #[serde(default)]
     pub order: u64,
     /// Unix milliseconds when it was received.
     pub received_ms: u64,
@@ -369,7 +362,6 @@ pub struct Relays {
     /// How many messages this node keeps for offline nodes.
     pub kept: Kept,
     /// Counters of packets and messages, by name.
-    #[serde(default)]
     pub counters: BTreeMap<String, u64>,
 }
 

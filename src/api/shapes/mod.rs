@@ -175,13 +175,6 @@ pub struct Status {
     pub low_power: bool,
 }
 
-impl Status {
-    /// The problems of a daemon of version 0.4 or older, which has only their text.
-    pub fn untyped_problems(&self) -> &[String] {
-        if self.problem_list.is_empty() { &self.problems } else { &[] }
-    }
-}
-
 /// Response to `GET graph`, and the content of `peers.json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -194,7 +187,6 @@ pub struct Graph {
     /// The links between nodes that are alive or suspect, sorted by `from` and `to`.
     pub links: Vec<Link>,
     /// Unix milliseconds of the last change of nodes or links.
-    #[serde(default)]
     pub changed_ms: u64,
 }
 
@@ -214,10 +206,8 @@ pub struct Node {
     /// Unix milliseconds of its last change of state.
     pub since_ms: u64,
     /// Whether it volunteers to relay messages.
-    #[serde(default)]
     pub relay: bool,
     /// Whether it volunteers to store messages for offline nodes.
-    #[serde(default)]
     pub mailbox: bool,
     /// Its tags, or the last known ones if it is offline; absent if there are none.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

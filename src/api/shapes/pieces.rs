@@ -36,7 +36,6 @@ pub struct Transfers {
     /// The transfers.
     pub transfers: Vec<Transfer>,
     /// The sent files that are waiting or transferring, and the last 64 others, oldest first.
-    #[serde(default)]
     pub sent: Vec<Delivery>,
 }
 
@@ -73,7 +72,6 @@ pub struct Transfer {
     /// What limits its speed, in words.
     pub bottleneck: Option<String>,
     /// Whether the download waits because no linked peer holds the missing pieces.
-    #[serde(default)]
     pub unheld: bool,
     /// Peers that have sent pieces of it.
     pub sources: Vec<Source>,
@@ -86,16 +84,12 @@ pub struct Transfer {
     /// Whether the whole file is verified and in its place.
     pub verified: bool,
     /// Unix milliseconds when it began.
-    #[serde(default)]
     pub since_ms: u64,
     /// What was skipped in a shared directory, with the reasons; hostile text until escaped.
-    #[serde(default)]
     pub left_out: Vec<String>,
     /// Earlier shares of the same path. Their tickets no longer work.
-    #[serde(default)]
     pub replaced: Vec<HexFile>,
     /// Up to 16 peers that downloaded pieces of the file from this node since the daemon started, the fastest first.
-    #[serde(default)]
     pub receivers: Vec<Receiver>,
 }
 
@@ -172,7 +166,6 @@ pub struct Source {
     /// Smoothed bytes per second while requests to it were open.
     pub bytes_per_second: u64,
     /// Open requests to it.
-    #[serde(default)]
     pub asked: u32,
     /// Pieces with a wrong hash that it has sent.
     pub lies: u32,
@@ -285,7 +278,6 @@ pub struct File {
     /// Pieces that are on the disk.
     pub pieces_held: u32,
     /// Whether it is a download that has never been completed.
-    #[serde(default)]
     pub unfinished: bool,
     /// Whether other nodes can get it.
     pub served: bool,
@@ -298,10 +290,8 @@ pub struct File {
     /// What is wrong with it; hostile text until escaped.
     pub problem: Option<String>,
     /// Up to 16 peers that downloaded pieces of the file from this node since the daemon started, the fastest first.
-    #[serde(default)]
     pub receivers: Vec<Receiver>,
     /// The only nodes that may download it from this node; empty for a received private file. Null if it is public.
-    #[serde(default)]
     pub audience: Option<Vec<AudienceMember>>,
 }
 

@@ -45,7 +45,7 @@ operations! {
     /// That node must have granted access to this one. The link leads to this daemon, which passes requests on.
     remote_link: post "/api/v1/remote-ui/link" (AskRemoteUi) -> SessionLink, patient;
         [tag = "page"] 200 "the link", 404 "the node is unknown",
-        409 "the name is ambiguous, or the node is offline, too old, or has granted no access";
+        409 "the name is ambiguous, or the node is offline or has granted no access";
     /// Lists the nodes that may open this node's web UI
     web_grants: get "/api/v1/remote-ui/grants" -> WebUiGrants;
         [tag = "page"] 200 "the grants", 409 "the saved grants cannot be read";
@@ -131,8 +131,7 @@ async fn remote_link(
     let node = named(&context, &body.who).await?;
     let expires_s = KEY_LIFE.as_secs();
     if node == context.facts.id {
-        let key = context.sessions.key(None, unix_ms())?;
-        save_or_warn(&context).await;
+        let key = context.sessions.key(&context.sessions.scope(&request), unix_ms())?;
         return answer(SessionLink { url: format!("http://{}/#{key}", context.addr), expires_s });
     }
     let port = context.addr.port();
@@ -143,7 +142,8 @@ async fn remote_link(
             failure.trying("set control.listen to a free port on 127.0.0.1, and restart kith")
         );
     }
-    let key = match tokio::time::timeout(LINK_TIMEOUT, fetch_key(&context, node)).await {
+    let host = context.sessions.host_of(node, &context.view().name(&node))?;
+    let key = match tokio::time::timeout(LINK_TIMEOUT, fetch_key(&context, node, &host)).await {
         Ok(Ok(key)) => key,
         Ok(Err(error)) => return Err(error.explain(&context, node, StatusCode::CONFLICT)),
         Err(_) => {
@@ -151,15 +151,14 @@ async fn remote_link(
             return Err(error.explain(&context, node, StatusCode::CONFLICT));
         }
     };
-    let host = context.sessions.host_of(node, &context.view().name(&node))?;
     save_or_warn(&context).await;
     answer(SessionLink { url: format!("http://{host}:{port}/#{key}"), expires_s })
 }
 
 /// Asks another node for the key of a sign-in link.
-async fn fetch_key(context: &ApiContext, node: NodeId) -> Result<String, RemoteError> {
+async fn fetch_key(context: &ApiContext, node: NodeId, host: &str) -> Result<String, RemoteError> {
     let request = hyper::Request::post(SESSION_LINK).header(LINK_HEADER, "1");
-    let response = client::send(context, node, request, Empty::<Bytes>::new()).await?;
+    let response = client::send(context, node, host, request, Empty::<Bytes>::new()).await?;
     let status = response.status();
     let body = Limited::new(response.into_body(), LINK_BYTES_MAX).collect().await;
     let body = body.map_err(RemoteError::http)?.to_bytes();

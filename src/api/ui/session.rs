@@ -11,7 +11,7 @@ use kith_store::unix_ms;
 use kith_text::program::KITH;
 
 use super::remote_ui::{is_link_request, local_only};
-use super::sessions::{KEY_LIFE, SESSION_LIFE, cookies};
+use super::sessions::{KEY_LIFE, SESSION_LIFE, SignIn, cookies};
 use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
@@ -26,11 +26,14 @@ operations! {
         [tag = "page"] 200 "the link";
     /// Signs in with the key of a link
     ///
-    /// Needs no token. The key is the text after the `#` of the link, and works once. The response sets a cookie and
-    /// contains the page key. Every later request must send both. The session lasts 30 days, also across restarts.
+    /// Needs no token. The key is the text after the `#` of the link, and works once. The response
+    /// sets a cookie and contains the page key. Every later request must send both. The session
+    /// lasts 30 days. After a restart, it needs a new page key: see `seed`.
     begin_session: post "/api/v1/session" (AskSession) -> Session;
         [tag = "page", security(())] 200 "the session";
     /// Signs out of the session whose cookie the request sends
+    ///
+    /// This also ends the sessions on other nodes that were opened through this one.
     end_session: delete "/api/v1/session";
         [tag = "page"] 204 "the session and its streams have ended";
 }
@@ -39,8 +42,7 @@ async fn session_link(context: web::Data<ApiContext>, request: HttpRequest) -> A
     if !is_link_request(&request) {
         local_only(&request)?;
     }
-    let key = context.sessions.key(grant_of(&request), unix_ms())?;
-    save_or_warn(&context).await;
+    let key = context.sessions.key(&context.sessions.scope(&request), unix_ms())?;
     let url = format!("http://{}/#{key}", context.addr);
     answer(SessionLink { url, expires_s: KEY_LIFE.as_secs() })
 }
@@ -50,23 +52,23 @@ async fn begin_session(
     request: HttpRequest,
     ask: web::Json<AskSession>,
 ) -> Result<HttpResponse, Failure> {
-    let grant = grant_of(&request);
-    let Some((cookie, page_key)) = context.sessions.begin(&ask.key, grant, unix_ms())? else {
+    let begun = context.sessions.begin(&ask.key, &context.sessions.scope(&request), unix_ms())?;
+    let Some(SignIn { cookie, seed, page_key }) = begun else {
         return Err(Failure::new(
             StatusCode::UNAUTHORIZED,
             Code::Denied,
             "cannot sign in",
-            "this link was already used, or is older than ten minutes",
+            "this link was already used, is older than ten minutes, or kith has restarted",
             format!("{KITH} open prints a new one"),
         ));
     };
-    if let Some(grant) = grant {
+    if let Some(grant) = grant_of(&request) {
         log::info!("{} signed in to the web UI through the mesh", grant.node.short());
     }
     save_or_warn(&context).await;
     let cookie = session_cookie(cookie_name(&context, &request), cookie);
     let facts = &context.facts;
-    let session = Session { page_key, id: HexId(facts.id), label: facts.label.clone() };
+    let session = Session { page_key, seed, id: HexId(facts.id), label: facts.label.clone() };
     Ok(HttpResponse::Ok().cookie(cookie).json(Shaped::new(session)))
 }
 

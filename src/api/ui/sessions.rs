@@ -4,10 +4,15 @@
 //! key in a header. Cookies ignore the port, so browsers also send them to other servers on the loopback
 //! addresses. The page key is stored where only pages from this port can read it.
 //!
+//! While the daemon is stopped, an open tab sends both to whoever has the port. So a page key is
+//! valid for one *run* of the API. The page derives the next one from the run's random name and the
+//! session's seed, which it never sends. Keys of links end with the run, too.
+//!
 //! A key or session that was made through a member's grant works only through that grant, and one that was made on this
-//! machine only here. Only hashes of the secrets are kept, in memory and on disk.
+//! machine only here.
 
 use std::collections::VecDeque;
+use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -26,8 +31,14 @@ use sha2::{Digest, Sha256};
 use subtle::{Choice, ConstantTimeEq};
 
 use crate::common::failure::{Code, Failure};
+use crate::http::access::{grant_of, only};
+use crate::http::proof::mac;
 
 pub const PAGE_HEADER: &str = "x-kith-page";
+/// Names the run: in a refusal, and in a request that a daemon passes on to another node.
+pub const RUN_HEADER: &str = "x-kith-run";
+/// The host name at which the browser has made a request that is passed on.
+pub const HOST_HEADER: &str = "x-kith-host";
 /// The path of sessions: POST exchanges a key for a session and needs no token, DELETE ends a session.
 pub const SESSION: &str = "/api/v1/session";
 /// The path that makes sign-in links.
@@ -45,11 +56,30 @@ const HOSTS_MAX: usize = 256;
 const HOST_LABEL_MAX: usize = 24;
 
 /// The open sessions, the unused keys, and the host names of other nodes' web UIs.
-#[derive(Default)]
+#[cfg_attr(test, derive(Default))]
 pub struct Sessions {
+    /// The name of this run. Nobody can know it in advance.
+    pub run: String,
+    /// The keys of unused sign-in links, oldest first.
+    keys: Mutex<VecDeque<SessionSecret>>,
     table: Mutex<WebSessions>,
     /// Where the table is saved. The lock orders the writes.
     state: Option<Mutex<Arc<StateDir>>>,
+}
+
+/// The way by which a browser reaches this node. Its secrets work only there.
+pub struct Scope {
+    /// The member's grant, and the host name there; `None` for a browser on this machine.
+    grant: Option<String>,
+    /// The runs of all daemons on the way.
+    pub run: String,
+}
+
+/// The secrets of a new session.
+pub struct SignIn {
+    pub cookie: String,
+    pub seed: String,
+    pub page_key: String,
 }
 
 pub(crate) fn fits(ours: &str, shown: &str) -> Choice {
@@ -70,12 +100,8 @@ fn hash(secret: &str) -> String {
     HEXLOWER.encode(&Sha256::digest(secret))
 }
 
-fn scope(grant: Option<WebGrant>) -> Option<String> {
-    grant.map(|WebGrant { node, serial }| format!("{node}/{serial}"))
-}
-
-fn secret(text: &str, grant: Option<WebGrant>, now_ms: u64) -> SessionSecret {
-    SessionSecret { hash: hash(text), created_ms: now_ms, grant: scope(grant) }
+fn secret(text: &str, scope: &Scope, now_ms: u64) -> SessionSecret {
+    SessionSecret { hash: hash(text), created_ms: now_ms, grant: scope.grant.clone() }
 }
 
 /// Whether a secret is within its lifetime. The distance counts both ways, because the clock may have been set back.
@@ -92,24 +118,43 @@ impl Sessions {
     /// Loads the saved sign-ins. `port` is the control port, and `exclusive` says that no other program has that port
     /// on another loopback address. Sign-ins for a port that was lost are dropped, because open tabs send their secrets
     /// to whatever listens there now.
-    pub fn load(state: Arc<StateDir>, port: u16, exclusive: bool) -> Sessions {
-        let saved = WebSessions::read(&state).unwrap_or_else(|error| {
+    pub fn load(state: Option<Arc<StateDir>>, port: u16, exclusive: bool) -> io::Result<Sessions> {
+        let read = state.as_deref().map(WebSessions::read).transpose().unwrap_or_else(|error| {
             log::warn!("web UI sign-ins are lost: cannot read {WEB_SESSIONS_FILE}: {error}");
-            WebSessions::default()
+            None
         });
+        let saved = read.unwrap_or_default();
         let mut table = WebSessions { port, ..saved.clone() };
+        table.sessions.retain(|session| !session.seed.is_empty());
         if saved.port != port {
-            table.keys.retain(|key| key.grant.is_some());
             table.sessions.retain(|session| session.cookie.grant.is_some());
         }
         if saved.port != port || !exclusive {
             table.hosts.clear();
         }
         let changed = saved != WebSessions::default() && saved != table;
-        if changed && let Err(error) = table.write(&state) {
+        let sessions = Sessions {
+            run: HEXLOWER.encode(&random_secret()?),
+            keys: Mutex::default(),
+            table: Mutex::new(table),
+            state: state.map(Mutex::new),
+        };
+        if changed && let Err(error) = sessions.save() {
             log::warn!("cannot delete outdated web UI sign-ins: {error}");
         }
-        Sessions { table: Mutex::new(table), state: Some(Mutex::new(state)) }
+        Ok(sessions)
+    }
+
+    /// The way by which this request has come.
+    pub fn scope(&self, request: &HttpRequest) -> Scope {
+        let Some(WebGrant { node, serial }) = grant_of(request) else {
+            return Scope { grant: None, run: self.run.clone() };
+        };
+        let header = |name| only(request.headers(), name).unwrap_or_default();
+        Scope {
+            grant: Some(format!("{node}/{serial}/{}", hash(header(HOST_HEADER)))),
+            run: mac(&self.run, header(RUN_HEADER)),
+        }
     }
 
     fn table(&self) -> MutexGuard<'_, WebSessions> {
@@ -125,49 +170,41 @@ impl Sessions {
     }
 
     /// Creates a key for a link.
-    pub fn key(&self, grant: Option<WebGrant>, now_ms: u64) -> Result<String, Failure> {
+    pub fn key(&self, scope: &Scope, now_ms: u64) -> Result<String, Failure> {
         let key = random_text()?;
-        push_bounded(&mut self.table().keys, secret(&key, grant, now_ms), KEYS_MAX);
+        push_bounded(
+            &mut self.keys.lock(),
+            secret(&mac(&key, &scope.run), scope, now_ms),
+            KEYS_MAX,
+        );
         Ok(key)
     }
 
-    /// Exchanges a key for the cookie and page key of a new session; `None` if the key is invalid. The key
-    /// cannot be used again.
-    pub fn begin(
-        &self,
-        key: &str,
-        grant: Option<WebGrant>,
-        now_ms: u64,
-    ) -> Result<Option<(String, String)>, Failure> {
-        let shown = secret(key, grant, now_ms);
-        let mut table = self.table();
-        table.keys.retain(|key| is_fresh(key, KEY_LIFE, now_ms));
-        let Some(at) = table.keys.iter().position(|key| is_same(key, &shown)) else {
+    /// Exchanges a key for a new session; `None` if the key is invalid. It cannot be used again.
+    pub fn begin(&self, key: &str, scope: &Scope, now_ms: u64) -> Result<Option<SignIn>, Failure> {
+        let shown = secret(&mac(key, &scope.run), scope, now_ms);
+        let mut keys = self.keys.lock();
+        keys.retain(|key| is_fresh(key, KEY_LIFE, now_ms));
+        let Some(at) = keys.iter().position(|key| is_same(key, &shown)) else {
             return Ok(None);
         };
         let cookie = random_text()?;
-        let page = random_text()?;
-        table.keys.remove(at);
-        table.sessions.retain(|session| is_fresh(&session.cookie, SESSION_LIFE, now_ms));
-        let session = WebSession { cookie: secret(&cookie, grant, now_ms), page_hash: hash(&page) };
-        push_bounded(&mut table.sessions, session, SESSIONS_MAX);
-        Ok(Some((cookie, page)))
+        let seed = random_text()?;
+        keys.remove(at);
+        let sessions = &mut self.table().sessions;
+        sessions.retain(|session| is_fresh(&session.cookie, SESSION_LIFE, now_ms));
+        let session = WebSession { cookie: secret(&cookie, scope, now_ms), seed: seed.clone() };
+        push_bounded(sessions, session, SESSIONS_MAX);
+        Ok(Some(SignIn { page_key: mac(&seed, &scope.run), cookie, seed }))
     }
 
-    /// Whether the cookie belongs to a session of this grant. Without `page`, the page key is not checked, which only
-    /// paths with a secret of their own may ask for.
-    pub fn knows(
-        &self,
-        cookie: &str,
-        page: Option<&str>,
-        grant: Option<WebGrant>,
-        now_ms: u64,
-    ) -> bool {
-        let shown = secret(cookie, grant, now_ms);
-        let page = page.map(hash);
+    /// Whether the cookie belongs to a session of this scope. Without `page`, the page key is not
+    /// checked, which only paths with a secret of their own may ask for.
+    pub fn knows(&self, cookie: &str, page: Option<&str>, scope: &Scope, now_ms: u64) -> bool {
+        let shown = secret(cookie, scope, now_ms);
         self.use_one(now_ms, |session| {
             is_same(&session.cookie, &shown)
-                && page.as_ref().is_none_or(|page| fits(&session.page_hash, page).into())
+                && page.is_none_or(|page| fits(&mac(&session.seed, &scope.run), page).into())
         })
     }
 
@@ -181,9 +218,17 @@ impl Sessions {
         true
     }
 
+    /// Ends a session. One on this machine takes the sessions on other nodes with it, because
+    /// nothing tells which of them are in the same browser. They are bound to their host names, so
+    /// this also works for a node that is offline.
     pub fn end(&self, cookie: &str) {
         let shown = hash(cookie);
-        self.table().sessions.retain(|session| !bool::from(fits(&session.cookie.hash, &shown)));
+        let mut table = self.table();
+        let at = table.sessions.iter().position(|one| fits(&one.cookie.hash, &shown).into());
+        let ended = at.and_then(|at| table.sessions.remove(at));
+        if ended.is_some_and(|session| session.cookie.grant.is_none()) {
+            table.hosts.clear();
+        }
     }
 
     /// Whether a session that was admitted earlier is still open at this time.
@@ -194,8 +239,9 @@ impl Sessions {
         self.use_one(at_ms, |session| fits(&session.cookie.hash, &shown).into())
     }
 
-    /// The host name for another node's web UI. It is random, so that neither other users of this machine nor the pages
-    /// of other nodes can address it. A node keeps its name, and no other key ever gets it.
+    /// The host name for another node's web UI. It is random, so that neither other users of this
+    /// machine nor the pages of other nodes can address it. A node keeps its name until a sign-out,
+    /// and no other key gets it.
     pub fn host_of(&self, node: NodeId, label: &str) -> Result<String, Failure> {
         let node = node.to_string();
         let hosts = &mut self.table().hosts;
@@ -247,26 +293,31 @@ mod tests {
     use super::*;
 
     const NOW: u64 = 1_800_000_000_000;
-    const LAPTOP: WebGrant = WebGrant { node: NodeId([1; 32]), serial: 1 };
+    const NAS: NodeId = NodeId([1; 32]);
+    const HERE: &Scope = &Scope { grant: None, run: String::new() };
 
-    fn sign_in(sessions: &Sessions, grant: Option<WebGrant>) -> (String, String) {
-        let key = sessions.key(grant, NOW).unwrap();
-        sessions.begin(&key, grant, NOW).unwrap().expect("a fresh key fits")
+    fn through(grant: &str) -> Scope {
+        Scope { grant: Some(grant.into()), run: String::new() }
     }
 
-    fn works(sessions: &Sessions, session: &(String, String), grant: Option<WebGrant>) -> bool {
-        sessions.knows(&session.0, Some(&session.1), grant, NOW)
+    fn sign_in(sessions: &Sessions, scope: &Scope) -> SignIn {
+        let key = sessions.key(scope, NOW).unwrap();
+        sessions.begin(&key, scope, NOW).unwrap().expect("a fresh key fits")
+    }
+
+    fn works(sessions: &Sessions, session: &SignIn, scope: &Scope) -> bool {
+        sessions.knows(&session.cookie, Some(&session.page_key), scope, NOW)
     }
 
     #[test]
     fn a_key_works_once_and_not_for_ever() {
         let sessions = Sessions::default();
-        let begins = |key: &str, now| sessions.begin(key, None, now).unwrap().is_some();
-        let key = sessions.key(None, NOW).unwrap();
+        let begins = |key: &str, now| sessions.begin(key, HERE, now).unwrap().is_some();
+        let key = sessions.key(HERE, NOW).unwrap();
         assert_eq!(key.len(), 26);
         assert!(begins(&key, NOW));
         assert!(!begins(&key, NOW), "used");
-        let key = sessions.key(None, NOW).unwrap();
+        let key = sessions.key(HERE, NOW).unwrap();
         assert!(!begins(&key[1..], NOW) && !begins("", NOW) && !begins(&hash(&key), NOW));
         assert!(!begins(&key, NOW + 600_000), "too old");
     }
@@ -274,24 +325,36 @@ mod tests {
     #[test]
     fn both_halves_of_one_session_are_needed() {
         let sessions = Sessions::default();
-        let [one, other] = [(); 2].map(|()| sign_in(&sessions, None));
-        assert!(works(&sessions, &one, None) && works(&sessions, &other, None));
-        assert!(!sessions.knows(&one.0, Some(&other.1), None, NOW));
-        assert!(!sessions.knows(&one.0, Some(""), None, NOW));
-        sessions.end(&one.0);
-        assert!(!works(&sessions, &one, None) && works(&sessions, &other, None));
+        let [one, other] = [(); 2].map(|()| sign_in(&sessions, HERE));
+        assert!(works(&sessions, &one, HERE) && works(&sessions, &other, HERE));
+        for page in [&other.page_key, &one.seed, ""] {
+            assert!(!sessions.knows(&one.cookie, Some(page), HERE, NOW));
+        }
+        sessions.end(&one.cookie);
+        assert!(!works(&sessions, &one, HERE) && works(&sessions, &other, HERE));
+    }
+
+    #[test]
+    fn only_the_end_of_a_local_session_closes_the_way_to_other_nodes() {
+        let sessions = Sessions::default();
+        let host = sessions.host_of(NAS, "nas").unwrap();
+        sessions.end("unknown");
+        sessions.end(&sign_in(&sessions, &through("laptop")).cookie);
+        assert_eq!(sessions.node_at(&host), Some(NAS));
+        sessions.end(&sign_in(&sessions, HERE).cookie);
+        assert_eq!(sessions.node_at(&host), None);
     }
 
     #[test]
     fn a_session_expires_whichever_way_the_clock_moves() {
         let sessions = Sessions::default();
         let now = unix_ms();
-        let key = sessions.key(None, now).unwrap();
-        let (cookie, _) = sessions.begin(&key, None, now).unwrap().unwrap();
+        let key = sessions.key(HERE, now).unwrap();
+        let cookie = sessions.begin(&key, HERE, now).unwrap().unwrap().cookie;
         let life = u64::try_from(SESSION_LIFE.as_millis()).unwrap();
-        assert!(!sessions.knows(&cookie, None, None, now + life));
-        assert!(!sessions.knows(&cookie, None, None, now - life));
-        assert!(sessions.knows(&cookie, None, None, now + life - 1));
+        assert!(!sessions.knows(&cookie, None, HERE, now + life));
+        assert!(!sessions.knows(&cookie, None, HERE, now - life));
+        assert!(sessions.knows(&cookie, None, HERE, now + life - 1));
         assert!(sessions.is_open(&cookie, Instant::now()));
         assert!(!sessions.is_open(&cookie, Instant::now() + 2 * SESSION_LIFE));
         sessions.end(&cookie);
@@ -299,17 +362,17 @@ mod tests {
     }
 
     #[test]
-    fn keys_and_sessions_work_only_through_the_grant_that_made_them() {
+    fn keys_and_sessions_work_only_through_the_grant_and_in_the_run_that_made_them() {
         let sessions = Sessions::default();
-        let regranted = WebGrant { serial: 2, ..LAPTOP };
-        let desk = WebGrant { node: NodeId([2; 32]), ..LAPTOP };
-        let ways = [None, Some(LAPTOP), Some(regranted), Some(desk)];
+        let later = Scope { run: "later".into(), ..through("laptop/1") };
+        let ways = [HERE, &through("laptop/1"), &through("laptop/2"), &through("desk/1"), &later];
         for made in ways {
             let session = sign_in(&sessions, made);
             for used in ways {
-                assert_eq!(works(&sessions, &session, used), made == used);
+                let is_same = std::ptr::eq(made, used);
+                assert_eq!(works(&sessions, &session, used), is_same);
                 let key = sessions.key(made, NOW).unwrap();
-                assert_eq!(sessions.begin(&key, used, NOW).unwrap().is_some(), made == used);
+                assert_eq!(sessions.begin(&key, used, NOW).unwrap().is_some(), is_same);
             }
         }
     }
@@ -317,17 +380,17 @@ mod tests {
     #[test]
     fn keys_and_sessions_are_bounded() {
         let sessions = Sessions::default();
-        let first = sessions.key(None, NOW).unwrap();
+        let first = sessions.key(HERE, NOW).unwrap();
         for _ in 0..KEYS_MAX {
-            sessions.key(None, NOW).unwrap();
+            sessions.key(HERE, NOW).unwrap();
         }
-        assert!(sessions.begin(&first, None, NOW).unwrap().is_none(), "it made room");
-        let [idle, busy] = [(); 2].map(|()| sign_in(&sessions, None));
+        assert!(sessions.begin(&first, HERE, NOW).unwrap().is_none(), "it made room");
+        let [idle, busy] = [(); 2].map(|()| sign_in(&sessions, HERE));
         for _ in 2..SESSIONS_MAX + 1 {
-            sign_in(&sessions, None);
-            assert!(works(&sessions, &busy, None));
+            sign_in(&sessions, HERE);
+            assert!(works(&sessions, &busy, HERE));
         }
-        assert!(!works(&sessions, &idle, None));
+        assert!(!works(&sessions, &idle, HERE));
         assert_eq!(sessions.table().sessions.len(), SESSIONS_MAX);
     }
 
@@ -335,40 +398,44 @@ mod tests {
     fn a_restart_keeps_sign_ins_unless_their_port_was_lost_or_their_file_is_damaged() {
         let dir = tempfile::tempdir().unwrap();
         let state = Arc::new(StateDir::open(dir.path()).unwrap());
-        let start = |port, exclusive| Sessions::load(state.clone(), port, exclusive);
+        let start = |port, exclusive| Sessions::load(Some(state.clone()), port, exclusive).unwrap();
+        let laptop = &through("laptop");
         let sessions = start(7777, true);
-        let local = sign_in(&sessions, None);
-        let remote = sign_in(&sessions, Some(LAPTOP));
-        let key = sessions.key(None, NOW).unwrap();
-        let host = sessions.host_of(LAPTOP.node, "laptop").unwrap();
+        let local = sign_in(&sessions, HERE);
+        let remote = sign_in(&sessions, laptop);
+        let host = sessions.host_of(NAS, "nas").unwrap();
         sessions.save().unwrap();
         let path = dir.path().join(WEB_SESSIONS_FILE);
         let text = std::fs::read_to_string(&path).unwrap();
-        assert!([&local.0, &local.1, &key].iter().all(|secret| !text.contains(*secret)), "{text}");
+        assert!(!text.contains(&local.cookie) && !text.contains(&local.page_key), "{text}");
         assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o600);
 
+        assert_ne!(start(7777, true).run, sessions.run);
         let sessions = start(7777, true);
-        assert!(works(&sessions, &local, None));
-        assert!(sessions.begin(&key, None, NOW).unwrap().is_some());
-        assert_eq!(sessions.node_at(&host), Some(LAPTOP.node));
-        assert_eq!(sessions.host_of(LAPTOP.node, "renamed").unwrap(), host);
+        assert!(works(&sessions, &local, HERE));
+        assert_eq!(sessions.node_at(&host), Some(NAS));
+        assert_eq!(sessions.host_of(NAS, "renamed").unwrap(), host);
         assert_eq!(start(7777, false).node_at(&host), None);
-        assert!(!works(&start(7778, true), &local, None));
+        assert!(!works(&start(7778, true), &local, HERE));
         let sessions = start(7777, true);
-        assert!(!works(&sessions, &local, None) && works(&sessions, &remote, Some(LAPTOP)));
+        assert!(!works(&sessions, &local, HERE) && works(&sessions, &remote, laptop));
+
+        // Anybody could derive the page keys of a session without a seed.
+        std::fs::write(&path, text.replace("seed", "page_hash")).unwrap();
+        assert!(!start(7777, true).knows(&local.cookie, None, HERE, NOW));
 
         std::fs::write(&path, &text[..text.len() / 2]).unwrap();
         let sessions = start(7777, true);
-        assert!(!works(&sessions, &remote, Some(LAPTOP)));
-        let fresh = sign_in(&sessions, None);
+        assert!(!works(&sessions, &remote, laptop));
+        let fresh = sign_in(&sessions, HERE);
         sessions.save().unwrap();
-        assert!(works(&start(7777, true), &fresh, None));
+        assert!(works(&start(7777, true), &fresh, HERE));
     }
 
     proptest::proptest! {
         #[test]
         fn any_label_gives_one_valid_dns_label(label in r"(xn--)?[a-zA-Z0-9 .:/@ö-]{0,64}") {
-            let host = Sessions::default().host_of(LAPTOP.node, &label).unwrap();
+            let host = Sessions::default().host_of(NAS, &label).unwrap();
             let name = host.strip_suffix(".localhost").unwrap();
             proptest::prop_assert!(name.len() <= 63 && !name.starts_with('-') && !name.contains("--"));
             proptest::prop_assert!(name.bytes().all(|b| matches!(b, b'a'..=b'z' | b'0'..=b'9' | b'-')));

@@ -128,7 +128,9 @@ fn web_sessions_keep_their_file() {
     let file = Released::new("web-sessions.json", text);
     let sessions = WebSessions::read(&file.state).unwrap();
     assert_eq!(sessions.sessions[0].cookie.grant.as_deref(), Some("g"));
-    file.assert_written_by(|| sessions.write(&file.state).unwrap());
+    assert_eq!(sessions.hosts[0].name, "nas.localhost");
+    sessions.write(&file.state).unwrap();
+    assert_eq!(WebSessions::read(&file.state).unwrap(), sessions);
 }
 
 #[test]

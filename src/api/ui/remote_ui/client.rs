@@ -12,22 +12,19 @@ use hyper_util::rt::TokioIo;
 use kith_actors::messages::OpenPort;
 use kith_mesh::NodeId;
 use kith_net::tunnel::pipe::byte_stream;
-use kith_streams::forwarder::{NOT_GRANTED, NOT_OFFERED, WEB_UI_PORT};
+use kith_streams::forwarder::{NOT_GRANTED, WEB_UI_PORT};
 use kith_text::device_argument;
 use kith_text::program::{KITH, PROGRAM};
 
 use crate::common::answers::ask;
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
-
-/// Why version 0.1.0 cannot be reached, in the words of the forwarder.
-const NO_STREAMS: &str = "does not support forwarded ports";
+use crate::ui::sessions::{HOST_HEADER, RUN_HEADER};
 
 /// Why a request to another node's web UI failed.
 #[derive(Debug)]
 pub(super) enum RemoteError {
     NotGranted,
-    TooOld,
     Unreachable(String),
     /// The exchange broke off, or was not valid HTTP.
     Http(String),
@@ -43,8 +40,6 @@ impl RemoteError {
     fn of_tunnel(why: String) -> RemoteError {
         if why.contains(NOT_GRANTED) {
             RemoteError::NotGranted
-        } else if why.contains(NOT_OFFERED) || why.contains(NO_STREAMS) {
-            RemoteError::TooOld
         } else {
             RemoteError::Unreachable(why)
         }
@@ -61,10 +56,6 @@ impl RemoteError {
                 format!("{name} has not granted access to this node"),
                 format!("on {name}, run: {grant}"),
             ),
-            RemoteError::TooOld => (
-                format!("{name} runs a version of kith without the remote web UI"),
-                format!("upgrade kith on {name}, then run there: {grant}"),
-            ),
             RemoteError::Unreachable(why) => (
                 why,
                 format!(
@@ -80,10 +71,12 @@ impl RemoteError {
     }
 }
 
-/// Opens a tunnel and sends the request. The tunnel ends with the response's body.
+/// Opens a tunnel and sends the request of a browser at `host`. The tunnel ends with the response's
+/// body.
 pub(super) async fn send<B>(
     context: &ApiContext,
     node: NodeId,
+    host: &str,
     request: Builder,
     body: B,
 ) -> Result<hyper::Response<Incoming>, RemoteError>
@@ -91,6 +84,7 @@ where
     B: Body<Data = Bytes> + 'static,
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
+    let request = request.header(HOST_HEADER, host).header(RUN_HEADER, &context.sessions.run);
     let request = request.header(HOST, "localhost").header(CONNECTION, "close").body(body);
     let request = request.map_err(RemoteError::http)?;
     let open = OpenPort { to: node, port: WEB_UI_PORT, probe: false };

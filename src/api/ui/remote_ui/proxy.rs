@@ -8,8 +8,8 @@ use actix_web::cookie::Cookie;
 use actix_web::dev::Payload;
 use actix_web::http::header::CONTENT_SECURITY_POLICY;
 use actix_web::http::{Method, StatusCode};
-use actix_web::{HttpRequest, HttpResponse, HttpResponseBuilder, ResponseError};
-use futures_util::TryStreamExt;
+use actix_web::{HttpRequest, HttpResponse, HttpResponseBuilder, ResponseError, web};
+use futures_util::{StreamExt, TryStreamExt};
 use http_body_util::{BodyExt, StreamBody};
 use hyper::body::{Body, Frame};
 use hyper::header::{COOKIE, SET_COOKIE};
@@ -22,11 +22,11 @@ use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::ui::page::POLICY;
 use crate::ui::session::{remote_cookie_name, session_cookie};
-use crate::ui::sessions::{PAGE_HEADER, cookies};
+use crate::ui::sessions::{PAGE_HEADER, RUN_HEADER, cookies};
 
 const REQUEST_HEADERS: [&str; 6] =
     ["accept", "content-length", "content-type", "if-range", "range", PAGE_HEADER];
-const RESPONSE_HEADERS: [&str; 8] = [
+const RESPONSE_HEADERS: [&str; 9] = [
     "accept-ranges",
     "allow",
     "cache-control",
@@ -35,12 +35,14 @@ const RESPONSE_HEADERS: [&str; 8] = [
     "content-security-policy",
     "content-type",
     "etag",
+    RUN_HEADER,
 ];
 
-/// Answers a request with the response of another node.
+/// Answers a request for `host` with the response of another node.
 pub(crate) async fn forward(
-    context: &ApiContext,
+    context: &web::Data<ApiContext>,
     node: NodeId,
+    host: String,
     request: &HttpRequest,
     payload: Payload,
 ) -> HttpResponse {
@@ -50,7 +52,7 @@ pub(crate) async fn forward(
         return Failure::usage(why, "").error_response();
     }
     let body = StreamBody::new(payload.map_ok(Frame::data).map_err(|error| error.to_string()));
-    let response = match client::send(context, node, outgoing(request, node), body).await {
+    let response = match client::send(context, node, &host, outgoing(request, node), body).await {
         Ok(response) => response,
         Err(error) => {
             // The web UI takes 401 as the end of its session, and retries after other errors.
@@ -69,9 +71,14 @@ pub(crate) async fn forward(
     };
     let (head, body) = response.into_parts();
     let mut response = incoming(&head, node);
-    match body.size_hint().exact() {
-        Some(length) => response.body(SizedStream::new(length, body.into_data_stream())),
-        None => response.streaming(body.into_data_stream()),
+    let length = body.size_hint().exact();
+    // A sign-out on this device withdraws the host name.
+    let context = context.clone();
+    let is_open = move |_: &_| std::future::ready(context.sessions.node_at(&host).is_some());
+    let body = body.into_data_stream().take_while(is_open);
+    match length {
+        Some(length) => response.body(SizedStream::new(length, body)),
+        None => response.streaming(body),
     }
 }
 
