@@ -1,5 +1,6 @@
 //! The client of the control API.
 
+mod connection;
 mod stream;
 
 use std::io::{BufReader, ErrorKind, Read, Write};
@@ -16,8 +17,10 @@ use kith_store::lock_holder::lock_holder;
 use serde::de::DeserializeOwned;
 pub use stream::{Event, Events};
 use ureq::http::{HeaderValue, Response};
+use ureq::unversioned::resolver::DefaultResolver;
 use ureq::{Agent, Body, BodyReader, Error, RequestBuilder, Timeout};
 
+use self::connection::{connect, is_timeout, read_head};
 use super::daemon::{Daemon, no_daemon};
 use super::error::{CliError, Exit};
 use super::queries::pretty;
@@ -32,8 +35,6 @@ const SILENCE_MAX: Duration = Duration::from_secs(25);
 const DOWNLOAD_SILENCE_MAX: Duration = Duration::from_secs(600);
 /// Maximum size of an answer in bytes; ten times the size of a graph with ten thousand nodes.
 const ANSWER_BYTES_MAX: u64 = 64 << 20;
-/// Maximum length of the head of an answer in bytes.
-const HEAD_BYTES_MAX: usize = 16 * 1024;
 /// Maximum time to wait for a daemon to stop; a little longer than the daemon needs.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -76,12 +77,12 @@ impl<T: DeserializeOwned> Reply<T> {
 impl Client {
     pub fn to(daemon: Daemon) -> Client {
         let config = Agent::config_builder()
-            .timeout_connect(Some(ASK_TIMEOUT))
             .http_status_as_error(false)
             .max_redirects(0)
             // A proxy in the environment is for the internet, not for this machine.
             .proxy(None);
-        Client { agent: config.build().new_agent(), daemon, timeout: None }
+        let agent = Agent::with_parts(config.build(), daemon.clone(), DefaultResolver::default());
+        Client { agent, daemon, timeout: None }
     }
 
     /// A client that waits this long for any answer.
@@ -179,31 +180,19 @@ impl Client {
     pub fn tunnel(&self, to: &str) -> Result<TcpStream, CliError> {
         let addr = self.daemon.addr;
         let failed = |error: std::io::Error| self.silent(&Error::Io(error));
-        let mut socket = TcpStream::connect_timeout(&addr, ASK_TIMEOUT).map_err(failed)?;
-        socket.set_nodelay(true).map_err(failed)?;
+        let mut socket = connect(&self.daemon, Some(ASK_TIMEOUT)).map_err(failed)?;
         socket.set_read_timeout(Some(ASK_TIMEOUT)).map_err(failed)?;
         let path = format!("/api/v1/tunnel/{}?framed=true", encoded(to));
         let auth = self.bearer();
         write!(socket, "CONNECT {path} HTTP/1.1\r\nhost: {addr}\r\nauthorization: {auth}\r\n\r\n")
             .map_err(failed)?;
-        let head = read_head(&mut socket).map_err(failed)?;
-        if head.starts_with("HTTP/1.1 101 ") {
-            if !head.contains(kith_api::tunnel::frames::FRAMED) {
-                let why = "the running daemon is older than this command".to_owned();
-                return Err(CliError::new(
-                    Exit::Failed,
-                    "cannot forward",
-                    why,
-                    "restart the daemon",
-                ));
-            }
+        let (status, length) = read_head(&mut socket, "content-length").map_err(failed)?;
+        if status == 101 {
             socket.set_read_timeout(None).map_err(failed)?;
             return Ok(socket);
         }
         let mut body = String::new();
-        let length = head.lines().find_map(|line| line.strip_prefix("content-length: "));
-        let length = length.and_then(|length| length.parse().ok()).unwrap_or(0);
-        socket.take(length).read_to_string(&mut body).map_err(failed)?;
+        socket.take(length.parse().unwrap_or(0)).read_to_string(&mut body).map_err(failed)?;
         Err(CliError::from_daemon(parse::<ErrorBody>(&body)?.error))
     }
 
@@ -224,7 +213,8 @@ impl Client {
     }
 
     fn prepare_stream<B>(&self, request: RequestBuilder<B>) -> RequestBuilder<B> {
-        let config = self.prepare(request, None).config().timeout_recv_response(Some(ASK_TIMEOUT));
+        let config = self.prepare(request, None).config().timeout_connect(Some(ASK_TIMEOUT));
+        let config = config.timeout_recv_response(Some(ASK_TIMEOUT));
         config.timeout_per_read(self.timeout.or(Some(SILENCE_MAX))).build()
     }
 
@@ -234,7 +224,8 @@ impl Client {
         if let Some(from) = from {
             get = get.header("range", format!("bytes={from}-"));
         }
-        let config = get.config().timeout_recv_response(Some(DOWNLOAD_SILENCE_MAX));
+        let config = get.config().timeout_connect(Some(DOWNLOAD_SILENCE_MAX));
+        let config = config.timeout_recv_response(Some(DOWNLOAD_SILENCE_MAX));
         let get = config.timeout_per_read(Some(DOWNLOAD_SILENCE_MAX)).build();
         let (head, body) = self.good(get.call())?.into_parts();
         let bytes = head.headers.get("content-length").and_then(|bytes| bytes.to_str().ok());
@@ -293,17 +284,11 @@ impl Client {
         if response.status().is_success() {
             return Ok(response);
         }
-        let body = self.body(response)?;
-        match serde_json::from_str::<ErrorBody>(&body) {
-            Ok(told) if is_news_to_daemon(&told.error) => {
-                Err(self.or_outdated(CliError::from_daemon(told.error)))
-            }
-            Ok(told) => Err(CliError::from_daemon(told.error)),
-            Err(_) => Err(no_daemon(
-                &format!("another program answers on {}", self.daemon.addr),
-                &self.daemon.start,
-            )),
+        let told = parse::<ErrorBody>(&self.body(response)?)?.error;
+        if is_news_to_daemon(&told) {
+            return Err(self.or_outdated(CliError::from_daemon(told)));
         }
+        Err(CliError::from_daemon(told))
     }
 
     /// The error for a request without an answer.
@@ -316,13 +301,16 @@ impl Client {
                 let why = format!("{addr} did not answer within {seconds} seconds");
                 CliError::new(Exit::TimedOut, "timed out", why, UNANSWERED)
             }
-            Error::Io(io) if io.kind() == ErrorKind::TimedOut => {
+            Error::Io(io) if is_timeout(io) => {
                 let why = format!("{addr} did not answer");
                 CliError::new(Exit::TimedOut, "timed out", why, UNANSWERED)
             }
-            Error::Io(_) | Error::ConnectionFailed => {
-                no_daemon(&format!("{addr}: {error}"), &self.daemon.start)
+            Error::Io(io) if io.kind() == ErrorKind::PermissionDenied => {
+                let why = format!("{addr} does not accept the token");
+                let remedy = "select the daemon with -c and -p, or set KITH_TOKEN to its token";
+                CliError::new(Exit::Failed, "not allowed", why, remedy)
             }
+            Error::Io(io) => no_daemon(&format!("{addr}: {io}"), &self.daemon.start),
             other => CliError::new(Exit::Internal, "request failed", other.to_string(), ""),
         }
     }
@@ -355,19 +343,6 @@ pub fn repeat<T, E>(
         }
         std::thread::sleep(POLL_INTERVAL);
     }
-}
-
-/// Reads the head of an HTTP answer and nothing behind it.
-fn read_head(socket: &mut TcpStream) -> std::io::Result<String> {
-    let (mut head, mut byte) = (Vec::new(), [0]);
-    while !head.ends_with(b"\r\n\r\n") {
-        if head.len() >= HEAD_BYTES_MAX {
-            return Err(ErrorKind::InvalidData.into());
-        }
-        socket.read_exact(&mut byte)?;
-        head.push(byte[0]);
-    }
-    Ok(String::from_utf8_lossy(&head).into_owned())
 }
 
 pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, CliError> {

@@ -1,22 +1,24 @@
 //! Finds the daemon that a verb addresses.
 
-use std::fs;
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{fmt, fs};
 
 use kith_api::op;
 use kith_settings::{data_dir, known_by, load, process_environment};
+use kith_store::lock_holder::lock_holder;
 use kith_store::log_file::LOG_FILE;
 use kith_store::runtime;
+use kith_store::state_dir::LOCK;
 use kith_text::in_shell;
 use kith_text::typed::{bare, is_blank};
 
 use super::args::Flags;
 use super::client::Client;
 use super::error::{CliError, Exit};
-use super::own_node::{default_profile, profiles};
+use super::own_node::{default_profile, is_service_installed, profiles};
 use super::program_name::typed;
 
 /// The file with the address of the control API.
@@ -24,6 +26,7 @@ const ADDR: &str = "control.addr";
 /// The state directory of the system service, as in dist/systemd/kith.service.
 pub const SERVICE_STATE: &str = "/var/lib/kith";
 const SERVICE_START: &str = "systemctl start kith";
+const UNCLEAR: &str = "cannot tell which daemon is meant";
 const NOT_RUNNING: &str = "kith is not running";
 /// Timeout for connecting to a loopback address.
 const LISTENS_TIMEOUT: Duration = Duration::from_millis(300);
@@ -42,8 +45,25 @@ pub struct Daemon {
 }
 
 impl Daemon {
+    /// Whether the lock of its directory is free. A lock file that was deleted tells nothing.
+    pub fn has_exited(&self) -> bool {
+        self.dir.as_deref().is_some_and(|dir| dir.join(LOCK).exists() && lock_holder(dir).is_none())
+    }
+
+    /// Whether its directory still has this address and token.
+    pub fn is_current(&self) -> bool {
+        self.dir.as_deref().is_some_and(|dir| read(dir, &self.start).is_ok_and(|now| now == *self))
+    }
+
     fn listens(&self) -> bool {
-        TcpStream::connect_timeout(&self.addr, LISTENS_TIMEOUT).is_ok()
+        !self.has_exited() && TcpStream::connect_timeout(&self.addr, LISTENS_TIMEOUT).is_ok()
+    }
+}
+
+/// Leaves out the token.
+impl fmt::Debug for Daemon {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Daemon({})", self.addr)
     }
 }
 
@@ -67,8 +87,8 @@ fn places(flags: &Flags) -> (Option<PathBuf>, Option<PathBuf>) {
     }
 }
 
-/// Finds the daemon by the flags, else by the environment, else the one that `up` has started, else the only
-/// running daemon.
+/// Finds the daemon by the flags, else by the environment, else the user's own. Only a user who
+/// has no node gets whichever daemon is running.
 pub fn find(flags: &Flags) -> Result<Daemon, CliError> {
     let token = flags.token.clone().or_else(|| env("KITH_TOKEN"));
     let chosen = flags.config.is_some() || flags.profile.is_some();
@@ -91,19 +111,31 @@ pub fn find(flags: &Flags) -> Result<Daemon, CliError> {
         let start = format!("{} -s {}", typed(), in_shell(format!("state.dir={}", dir.display())));
         return at(&dir, &start);
     }
-    let mut near = running();
-    if near.len() > 1
-        && let Some(own) = dir_of_up().filter(|own| near.iter().any(|(dir, _)| dir == own))
-    {
-        near.retain(|(dir, _)| *dir == own);
+    if let Some(own) = own_running() {
+        return Ok(own);
     }
+    if let Some(service) = running_in(SERVICE_STATE.as_ref(), SERVICE_START) {
+        return Ok(service);
+    }
+    let has_service = || Path::new(SERVICE_STATE).join(ADDR).exists() && is_service_installed();
+    if !profiles().is_empty() || has_service() {
+        return Err(none_running());
+    }
+    let near = running();
     only_one(if near.is_empty() { running_elsewhere() } else { near })
 }
 
-/// The state directory of the user's default profile, if `up` has started it. Commands prefer it to other daemons.
-fn dir_of_up() -> Option<PathBuf> {
-    let flags = Flags { profile: Some(default_profile()?), ..Flags::default() };
-    state_dir(&flags).filter(|dir| dir.join(LOG_FILE).exists())
+/// The daemon of the user's default profile, if it is running.
+fn own_running() -> Option<Daemon> {
+    let dir = state_dir(&Flags { profile: Some(default_profile()?), ..Flags::default() })?;
+    let start = format!("{} up", typed());
+    // On a disk that accepts no writes, the address and the token are in a runtime directory.
+    let linked = runtime::linked(Some(&dir));
+    std::iter::once(dir).chain(linked).find_map(|dir| running_in(&dir, &start))
+}
+
+fn running_in(dir: &Path, start: &str) -> Option<Daemon> {
+    read(dir, start).ok().filter(Daemon::listens)
 }
 
 /// The value of a variable, unless it is blank.
@@ -144,7 +176,7 @@ fn start_advice(flags: &Flags, dir: &Path) -> String {
     }
 }
 
-/// The error when no flag names a node and none is running.
+/// The error when no flag names a node and the user's own is not running.
 fn none_running() -> CliError {
     let all = profiles();
     let kith = typed();
@@ -155,6 +187,10 @@ fn none_running() -> CliError {
         ),
         None if !all.is_empty() => {
             let all = Vec::from_iter(all).join(", ");
+            if all_running().next().is_some() {
+                let why = format!("there are several profiles: {all}");
+                return CliError::usage(UNCLEAR, &why, &format!("name one: {kith} -p PROFILE …"));
+            }
             (
                 format!("your profiles ({all}) are stopped"),
                 format!("start one with: {kith} -p PROFILE up"),
@@ -181,20 +217,18 @@ fn or_linked(
     if linked.is_empty() || found.as_ref().is_ok_and(Daemon::listens) {
         return found;
     }
-    let others = linked.iter().filter_map(|to| read(to, start).ok());
-    let mut others: Vec<Daemon> = others.filter(Daemon::listens).collect();
+    let mut others = Vec::from_iter(linked.iter().filter_map(|to| running_in(to, start)));
     if others.len() == 1 { Ok(others.remove(0)) } else { found }
 }
 
 /// The daemon at an explicit address.
 fn named(addr: &str, token: Option<String>) -> Result<Daemon, CliError> {
-    let what = "cannot tell which daemon is meant";
     let addr = loopback(addr).ok_or_else(|| {
         let why = format!("{addr} is not a loopback IP:port");
-        CliError::usage(what, &why, "the daemon prints its control address when it starts")
+        CliError::usage(UNCLEAR, &why, "the daemon prints its control address when it starts")
     })?;
     let token = token.ok_or_else(|| {
-        CliError::usage(what, "the address needs a token", "set KITH_TOKEN, or give --token")
+        CliError::usage(UNCLEAR, "the address needs a token", "set KITH_TOKEN, or give --token")
     })?;
     // A token from a file with Windows line ends has a carriage return at its end.
     let token = token.trim_matches(is_blank).into();
@@ -246,41 +280,33 @@ fn read(dir: &Path, start: &str) -> io::Result<Daemon> {
 }
 
 /// The running daemons in the usual state directories.
-fn running() -> Vec<(PathBuf, Daemon)> {
-    let mut found = Vec::new();
-    let mut look = |dir: PathBuf, start: &str| {
-        if let Some(daemon) = read(&dir, start).ok().filter(Daemon::listens) {
-            found.push((dir, daemon));
-        }
-    };
-    look(SERVICE_STATE.into(), SERVICE_START);
+fn running() -> Vec<Daemon> {
+    let mut found = Vec::from_iter(running_in(SERVICE_STATE.as_ref(), SERVICE_START));
     let mut roots =
         vec![(Some("profiles".into()), "-c config -p"), (data_dir(&process_environment()), "-p")];
     roots.extend(runtime::roots().into_iter().map(|root| (Some(root), "")));
     for (root, flag) in roots {
         let entries = root.and_then(|root| fs::read_dir(root).ok()).into_iter().flatten();
         for dir in entries.flatten().map(|entry| entry.path()) {
-            let profile = dir.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            look(dir, &format!("{} {flag} {profile}", typed()));
+            let profile = dir.file_name().unwrap_or_default().to_string_lossy();
+            found.extend(running_in(&dir, &format!("{} {flag} {profile}", typed())));
         }
     }
-    found.sort_by(|(a, _), (b, _)| a.cmp(b));
+    found.sort_by(|a, b| a.dir.cmp(&b.dir));
     found
 }
 
 /// The running daemons that are linked in the runtime directory.
-fn running_elsewhere() -> Vec<(PathBuf, Daemon)> {
-    let dirs = runtime::linked(None).into_iter();
-    let found = dirs.filter_map(|dir| Some((read(&dir, typed()).ok()?, dir)));
-    found.filter(|(daemon, _)| daemon.listens()).map(|(daemon, dir)| (dir, daemon)).collect()
+fn running_elsewhere() -> Vec<Daemon> {
+    runtime::linked(None).iter().filter_map(|dir| running_in(dir, typed())).collect()
 }
 
 /// All running daemons that this user may control. Some may be listed twice.
 pub fn all_running() -> impl Iterator<Item = Daemon> {
-    running().into_iter().chain(running_elsewhere()).map(|(_, daemon)| daemon)
+    running().into_iter().chain(running_elsewhere())
 }
 
-fn only_one(mut running: Vec<(PathBuf, Daemon)>) -> Result<Daemon, CliError> {
+fn only_one(mut running: Vec<Daemon>) -> Result<Daemon, CliError> {
     match running.len() {
         0 if closed(Path::new(SERVICE_STATE)) => {
             let why = "you have no running node, and only root may control the system service";
@@ -292,17 +318,17 @@ fn only_one(mut running: Vec<(PathBuf, Daemon)>) -> Result<Daemon, CliError> {
             Err(CliError::new(Exit::NoDaemon, NOT_RUNNING, why.into(), &remedy))
         }
         0 => Err(none_running()),
-        1 => Ok(running.remove(0).1),
+        1 => Ok(running.remove(0)),
         many => {
-            let dirs: Vec<String> =
-                running.iter().map(|(dir, _)| dir.display().to_string()).collect();
+            let dirs = running.iter().filter_map(|daemon| daemon.dir.as_deref());
+            let dirs = Vec::from_iter(dirs.map(|dir| dir.display().to_string()));
             let why = format!("{many} are running: {}", dirs.join(", "));
             // The message shows the flags of one of these daemons as an example.
-            let flags = running.iter().find_map(|(_, daemon)| daemon.start.split_once(" -"));
+            let flags = running.iter().find_map(|daemon| daemon.start.split_once(" -"));
             let one =
                 flags.map_or_else(String::new, |(_, flags)| format!(" ({} -{flags} …)", typed()));
             let remedy = format!("name one by -c and -p{one}, or by its directory: KITH_STATE=DIR");
-            Err(CliError::usage("cannot tell which daemon is meant", &why, &remedy))
+            Err(CliError::usage(UNCLEAR, &why, &remedy))
         }
     }
 }
@@ -417,9 +443,9 @@ mod tests {
             token: "t".into(),
             start: "".into(),
         };
-        let both = vec![("a".into(), daemon.clone()), ("b".into(), daemon.clone())];
+        let both = vec![daemon.clone(), daemon.clone()];
         assert_eq!(only_one(both).err().map(|t| t.report()), Some(Exit::Usage));
         assert_eq!(only_one(vec![]).err().map(|t| t.report()), Some(Exit::NoDaemon));
-        assert!(only_one(vec![("a".into(), daemon)]).is_ok());
+        assert!(only_one(vec![daemon]).is_ok());
     }
 }

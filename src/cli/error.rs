@@ -77,12 +77,7 @@ impl CliError {
                 Exit::Failed
             }
         };
-        let remedy = match problem.code {
-            Code::Denied => {
-                "select the daemon with -c and -p, or set KITH_TOKEN to its token".into()
-            }
-            _ => problem.remedy,
-        };
+        let remedy = problem.remedy;
         let fits = problem.candidates.iter();
         let fits = fits.map(|c| format!("{} has the id {}", c.label, c.id));
         // The daemon lists several configuration errors on indented lines.

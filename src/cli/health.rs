@@ -5,7 +5,6 @@ use kith_api::op;
 use kith_api::operation::Request;
 use kith_api::shapes::{Health, Status};
 use kith_store::unix_ms;
-use kith_text::program::KITH;
 use serde::de::DeserializeOwned;
 
 use super::args::StatusArgs;
@@ -24,25 +23,6 @@ pub fn status(client: &Client, args: &StatusArgs, style: TerminalStyle) -> Resul
     };
     let draw = |health, now_ms, style| table::device_health(&health, now_ms, style);
     show(client, &op::device_health(who), args, style, draw, is_well)
-        .map_err(|error| or_older(client, error))
-}
-
-/// Replaces an error if its cause is a daemon that knows no health reports.
-fn or_older(client: &Client, error: CliError) -> CliError {
-    match client.call(&op::status()) {
-        Ok(Status { version, .. })
-            if version != env!("CARGO_PKG_VERSION") && client.reply(&op::health()).is_err() =>
-        {
-            let why = format!("it is version {version}");
-            CliError::new(
-                Exit::Failed,
-                "the daemon is too old for this",
-                why,
-                &format!("{KITH} restart"),
-            )
-        }
-        _ => error,
-    }
 }
 
 fn is_well(health: &NetworkHealth) -> bool {
@@ -77,7 +57,6 @@ pub fn mute(
     muted: bool,
     for_s: Option<u32>,
 ) -> Result<String, CliError> {
-    let done = client.call(&op::mute(&AskMute { problem: problem.into(), muted, for_s }));
-    let done = done.map_err(|error| or_older(client, error))?;
+    let done = client.call(&op::mute(&AskMute { problem: problem.into(), muted, for_s }))?;
     Ok(table::muted(&done.problems, unix_ms()))
 }

@@ -15,7 +15,7 @@ use qrcode::{EcLevel, QrCode};
 
 use super::args::{Flags, InviteArgs, Limit};
 use super::client::{Client, Reply};
-use super::error::{CliError, Exit};
+use super::error::CliError;
 use super::folders::last_copies::before_removal;
 use super::members::{prompt, succession};
 use super::terminal_style::{TerminalStyle, print, print_aside};
@@ -88,13 +88,7 @@ fn request(client: &Client, args: &InviteArgs) -> Result<Reply<Invitation>, CliE
         recovery_code: args.recovery_code.then(prompt::recovery_code).transpose()?,
         new_list: args.new_list,
     };
-    match client.within(TIMEOUT).reply(&op::invite(&terms)) {
-        // Daemons up to version 0.2 only answer GET.
-        Err(error) if error.words().0 == Exit::Usage && terms == AskInvitation::default() => {
-            client.reply(&op::invitation())
-        }
-        answer => answer,
-    }
+    client.within(TIMEOUT).reply(&op::invite(&terms))
 }
 
 /// Warns if machines in other networks probably cannot use the line.

@@ -61,7 +61,8 @@ pub use setup::InPlaceRestart;
 /// Parses the command line. If this returns `Err`, the help, the version or the error is already printed.
 pub fn parse(words: impl IntoIterator<Item = std::ffi::OsString>) -> Result<Cli, Exit> {
     let mut words = Vec::from_iter(words);
-    if words.len() == 1 && wants_help() {
+    // `node` without arguments is the predecessors' bootstrap node.
+    if words.len() == 1 && called() == program_name::KITH {
         words.push("--help".into());
     }
     let cli = args::read(words).map_err(|said| {
@@ -70,15 +71,6 @@ pub fn parse(words: impl IntoIterator<Item = std::ffi::OsString>) -> Result<Cli,
     })?;
     args::fits(&cli).map_err(|trouble| trouble.report())?;
     Ok(cli)
-}
-
-/// Whether a command line without arguments comes from a person who looks for the help. `node`, scripts, services and
-/// containers, whose settings are in the environment, run a daemon that way.
-fn wants_help() -> bool {
-    let mut variables = std::env::vars_os().map(|(name, _)| name.to_ascii_uppercase());
-    called() == program_name::KITH
-        && terminal_style::TerminalStyle::of_stdout().is_for_people()
-        && !variables.any(|name| name.as_encoded_bytes().starts_with(b"KITH__"))
 }
 
 /// Performs a verb, prints its result, and returns the exit status. `effective` loads the settings for the

@@ -65,7 +65,7 @@ pub struct Addressed {
 enum OtherDaemon {
     /// The environment names it.
     Named,
-    /// It is the only one that runs.
+    /// It is the only one that runs, and the user has no node.
     Running,
 }
 
@@ -105,7 +105,7 @@ fn system_service(flags: &Flags) -> Option<Flags> {
 }
 
 /// Whether the system service exists, and this user may control it. Its files outlast its package.
-fn is_service_installed() -> bool {
+pub fn is_service_installed() -> bool {
     let has_run = Path::new(daemon::SERVICE_STATE).join(BOOK_FILE).exists();
     (has_run || is_root()) && SystemService("kith".into()).exists().unwrap_or(has_run)
 }
@@ -179,24 +179,15 @@ impl OwnNode {
     pub fn existing(flags: &Flags) -> Result<OwnNode, CliError> {
         let Addressed { flags, other } = address(flags);
         let node = OwnNode::chosen(&flags)?;
-        match other {
-            None => {}
-            Some(OtherDaemon::Running) if node.exists() => print_note(&format!(
-                "this applies to {PROGRAM}{}, which is stopped, and not to the daemon that is running",
-                node.flags.of_node()
-            )),
-            Some(other) => {
-                let why = match other {
-                    OtherDaemon::Named => {
-                        "KITH_STATE and KITH_CONTROL name a daemon, but not its settings"
-                    }
-                    OtherDaemon::Running => "the running daemon was started with other flags",
-                };
-                let remedy = format!("name it with -c and -p, or your own node with -p {HOME}");
-                return Err(CliError::usage(UNCLEAR, why, &remedy));
+        let why = match other {
+            None => return Ok(node),
+            Some(OtherDaemon::Named) => {
+                "KITH_STATE and KITH_CONTROL name a daemon, but not its settings"
             }
-        }
-        Ok(node)
+            Some(OtherDaemon::Running) => "the running daemon was started with other flags",
+        };
+        let remedy = format!("name it with -c and -p, or your own node with -p {HOME}");
+        Err(CliError::usage(UNCLEAR, why, &remedy))
     }
 
     /// Like [`OwnNode::of`], but fails if the flags leave a choice.

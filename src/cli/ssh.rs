@@ -75,7 +75,7 @@ pub fn is_forwarded(flags: &Flags) -> bool {
     forwards(flags).is_some_and(|forwards| carries_this_session(&forwards))
 }
 
-/// None if no daemon answers, which the command itself then reports, or if the daemon is too old to forward ports.
+/// None if no daemon answers, which the command itself then reports.
 fn forwards(flags: &Flags) -> Option<Forwards> {
     Client::to(daemon::find(flags).ok()?).call(&op::forwards()).ok()
 }

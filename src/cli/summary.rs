@@ -55,9 +55,8 @@ fn unavailable(error: CliError) -> String {
 
 fn devices_row(client: &Client) -> Result<String, CliError> {
     let peers = client.call(&op::peers())?.peers;
-    // Older daemons have no member list.
-    let is_removed = !peers.iter().any(Peer::is_online)
-        && client.call(&op::list_members()).is_ok_and(|list| list.is_removed());
+    let is_removed =
+        !peers.iter().any(Peer::is_online) && client.call(&op::list_members())?.is_removed();
     Ok(if is_removed { "none".into() } else { devices(&peers) })
 }
 

@@ -2,5 +2,6 @@
 
 mod errors;
 mod hints;
+mod impostors;
 mod verbs;
 pub mod watching;

@@ -69,7 +69,7 @@ pub enum MembersVerb {
         #[arg(long)]
         force: bool,
     },
-    /// Admit a device that has the network's secret, such as one running an older version
+    /// Admit a device that has the network's secret
     Add {
         /// Its full device id
         id: String,

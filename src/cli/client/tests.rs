@@ -47,6 +47,43 @@ pub fn daemon(fake: &Fake) -> (Daemon, Drain) {
     (Daemon { addr, token: TOKEN.into(), start: "node".into(), dir: None }, ends)
 }
 
+/// Accepts a connection as a daemon with [`TOKEN`] does, and reads the head of one request.
+pub fn accept_request(listener: &std::net::TcpListener) -> TcpStream {
+    let (mut socket, _) = listener.accept().unwrap();
+    let lines = std::io::BufRead::lines(BufReader::new(socket.try_clone().unwrap()));
+    let mut lines = lines.map(Result::unwrap);
+    let mut head = || Vec::from_iter(lines.by_ref().take_while(|line| !line.is_empty()));
+    let first = head();
+    let challenge = first.iter().find_map(|line| line.strip_prefix("x-kith-challenge: ")).unwrap();
+    let proof = kith_api::proof::prove(TOKEN, challenge, "a>b").unwrap();
+    write!(socket, "HTTP/1.1 204 No Content\r\nx-kith-proof: {proof}\r\n\r\n").unwrap();
+    head();
+    socket
+}
+
+#[test]
+fn a_client_that_outlives_its_daemon_sends_the_next_owner_of_the_port_only_a_challenge() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let addr = listener.local_addr().unwrap();
+    let client = Client::to(Daemon { addr, token: TOKEN.into(), start: String::new(), dir: None });
+    let heard = std::thread::spawn(move || {
+        let answer = b"HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
+        accept_request(&listener).write_all(answer).unwrap();
+        let mut heard = String::new();
+        for socket in listener.incoming().take(2) {
+            let mut socket = socket.unwrap();
+            socket.write_all(answer).unwrap();
+            socket.read_to_string(&mut heard).unwrap();
+        }
+        heard
+    });
+    client.reply(&op::status()).unwrap();
+    assert_eq!(client.upload(&op::status(), b"SECRET").unwrap_err().exit(), Exit::NoDaemon);
+    assert_eq!(client.download(&op::events(), None).err().map(|e| e.exit()), Some(Exit::NoDaemon));
+    let heard = heard.join().unwrap();
+    assert!(heard.lines().count() == 8 && !heard.contains("/api/"), "{heard}");
+}
+
 #[test]
 fn shapes_arrive_as_they_were_sent() {
     let client = api(Fake::default());
@@ -453,13 +490,12 @@ fn a_daemon_that_was_not_restarted_after_an_upgrade_is_named_as_the_cause() {
     let version = (200, r#"{"version":"0.5.0"}"#);
     std::thread::spawn(move || {
         for (status, body) in [(404, unknown), version, (200, "{}"), version] {
-            let (mut socket, _) = listener.accept().unwrap();
-            super::read_head(&mut socket).unwrap();
+            let mut socket = accept_request(&listener);
             let answer = format!("HTTP/1.1 {status} X\r\nconnection: close\r\n\r\n{body}");
             std::io::Write::write_all(&mut socket, answer.as_bytes()).unwrap();
         }
     });
-    let client = Client::to(Daemon { addr, token: String::new(), start: String::new(), dir: None });
+    let client = Client::to(Daemon { addr, token: TOKEN.into(), start: String::new(), dir: None });
     for _ in 0..2 {
         let error = client.call(&op::folders()).unwrap_err();
         assert!(

@@ -116,8 +116,7 @@ fn without_names(mut facts: Facts) -> Facts {
         let status = &mut answers.status;
         status.problem_list = status.problem_list.iter().map(Problem::anonymous).collect();
         let counted = status.problem_list.iter().filter(|problem| problem.counts());
-        let untyped = status.untyped_problems().iter().map(|_| REMOVED.to_owned());
-        status.problems = counted.map(|problem| problem.line.clone()).chain(untyped).collect();
+        status.problems = counted.map(|problem| problem.line.clone()).collect();
     }
     facts
 }
@@ -235,6 +234,7 @@ const WITHOUT_FILES: [&str; 20] = [
     "actors::disk",
     "actors::forwarder",
     "actors::heartbeat",
+    "actors::hooks",
     "actors::listener",
     "actors::members",
     "actors::notices",
@@ -246,7 +246,6 @@ const WITHOUT_FILES: [&str; 20] = [
     "actors::topology",
     "api::control",
     "daemon",
-    "hooks",
     "net",
     "store::book_db",
 ];
@@ -299,26 +298,27 @@ fn scrub(value: &mut Value, sought: &[String]) {
 
 #[cfg(test)]
 mod tests {
-    use std::io::{BufRead, BufReader};
+    use std::io::Read;
     use std::net::TcpListener;
+
+    use kith_api::testing::TOKEN;
 
     use super::super::super::daemon::Daemon;
     use super::*;
+    use crate::cli::client::tests::accept_request;
 
     /// A client of a fake daemon whose event stream starts with `events` and then pauses.
     fn tells(events: String) -> Client {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let addr = listener.local_addr().unwrap();
         std::thread::spawn(move || {
-            let (mut stream, _) = listener.accept().unwrap();
-            let mut lines = BufReader::new(stream.try_clone().unwrap()).lines();
-            while lines.next().is_some_and(|line| line.is_ok_and(|line| !line.is_empty())) {}
+            let mut stream = accept_request(&listener);
             let head = "HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n";
             stream.write_all((head.to_owned() + &events).as_bytes()).unwrap();
             // The connection stays open until the reader has finished.
-            let _ = lines.next();
+            let _ = stream.read(&mut [0]);
         });
-        Client::to(Daemon { addr, token: "t".into(), start: "node".into(), dir: None })
+        Client::to(Daemon { addr, token: TOKEN.into(), start: "node".into(), dir: None })
     }
 
     fn event(name: &str, data: Value) -> String {
@@ -340,7 +340,7 @@ mod tests {
             line("link up"),
             line("a.txt is verified and complete").replace("kith", "kith::actors::exchange::disk"),
             line("b.txt is held").replace("kith", "kith::actors::folders::events"),
-            line("cannot watch c").replace("kith", "kith_os::watch"),
+            line("cannot watch c").replace("kith", "kith::os::watch"),
             line("shout from bob (9dae25dc): \"secret plans\""),
             line("ping from bob (9dae25dc): \"hello\""),
             event("whole", json!({"schema": 1})),

@@ -404,12 +404,10 @@ fn a_daemon_in_trouble() {
         "name one by -c and -p",
     );
     told.push(wrong(&facts));
-    // A daemon of an older version reports problems. One of them is also reported for a peer.
+    // A daemon of an older version reports problems of its peers.
     let mut facts = well();
     let shown = answers(&mut facts);
     shown.status.version = "0.0.9".into();
-    shown.status.problems =
-        vec!["not connected to any configured peer yet".into(), "odd\x1b[2J".into()];
     shown.status.links = 0;
     shown.peers.peers[0].problem = Some("odd\x1b[2J".into());
     shown.peers.peers[1].problem = Some("no answer in time".into());
@@ -425,10 +423,10 @@ fn a_daemon_in_trouble() {
                          try: name one by -c and -p
     warning  version     the daemon is kith 0.0.9, this program is 0.1.0
                          try: kith restart
-    warning  health      not connected to any configured peer yet
-    warning  health      odd\u{1b}[2J
     warning  peers       2 other devices, but none is connected
                          try: kith devices shows why
+    warning  peers       bob (22222222): odd\u{1b}[2J
+                         try: kith why 22222222
     warning  peers       carol (33333333): no answer in time
                          try: kith why 33333333
     "#);
@@ -631,7 +629,9 @@ fn nothing_a_peer_wrote_acts_on_the_terminal_or_fills_it() {
     let mut facts = well();
     let shown_by = answers(&mut facts);
     shown_by.status.label = "\x1b[2J\u{202e}".repeat(20);
-    shown_by.status.problems = vec!["x".repeat(5000); 50];
+    let mut problem = kith_api::testing::problem();
+    (problem.text, problem.remedy, problem.fixes) = ("x".repeat(5000), String::new(), Vec::new());
+    shown_by.status.problem_list = vec![problem; 50];
     let text = shown(&checks::all(&facts), TerminalStyle::default());
     assert!(!text.contains('\x1b') && !text.contains('\u{202e}'), "{text}");
     assert!(
@@ -662,18 +662,16 @@ fn a_folder_problem_is_reported_once_and_the_watch_limit_comes_with_advice() {
 
 #[test]
 #[ignore = "full: slow"]
-fn the_bundle_names_no_file_under_any_kind_of_problem_nor_from_an_older_daemon() {
-    for kind in kith_health::Kind::ALL.iter().map(Some).chain([None]) {
+fn the_bundle_names_no_file_under_any_kind_of_problem() {
+    for kind in kith_health::Kind::ALL {
         let mut facts = well();
         let mut problem = kith_api::testing::problem();
         answers(&mut facts).status.problems.push(problem.line.clone());
-        if let Some(kind) = kind {
-            (problem.kind, problem.area) = (kind.name().into(), kind.area().into());
-            answers(&mut facts).status.problem_list.push(problem);
-        }
+        (problem.kind, problem.area) = (kind.name().into(), kind.area().into());
+        answers(&mut facts).status.problem_list.push(problem);
         let bundle = |names| bundle::contents(&Flags::default(), &facts, None, names).to_string();
         assert!(bundle(true).contains("otter") && !bundle(false).contains("otter"), "{kind:?}");
-        assert!(kind.is_none_or(|kind| bundle(false).contains(kind.name())), "{kind:?}");
+        assert!(bundle(false).contains(kind.name()), "{kind:?}");
     }
 }
 

@@ -127,8 +127,7 @@ pub fn arrive(client: &Client) -> Result<(), CliError> {
 
 /// Fails if one of these devices is the successor of this one, and has not joined all its folders.
 pub fn check_handover(client: &Client, devices: &[String]) -> Result<(), CliError> {
-    // Older daemons have no member list.
-    let Ok(list) = client.call(&op::list_members()) else { return Ok(()) };
+    let list = client.call(&op::list_members())?;
     let is_named = |successor: &&Member| {
         devices.iter().any(|who| client.call(&op::why(who)).is_ok_and(|one| one.id == successor.id))
     };

@@ -63,9 +63,6 @@ pub fn members(all: &Members, with_removed: bool, now_ms: u64, style: TerminalSt
             if let Some(names) = in_state(&all.members, ListState::NotAccepted).filter(|_| is_only_list) {
                 lines.push(format!("! Not enforced yet on {names}. Run there: {kith} members accept {list}"));
             }
-            if let Some(names) = in_state(&all.members, ListState::TooOld) {
-                lines.push(format!("! Not enforced on {names}. Upgrade kith there, then run: {kith} members accept {list}"));
-            }
         }
     }
     for offered in &all.offered {
@@ -102,8 +99,7 @@ fn member_table(all: &Members, with_removed: bool, now_ms: u64, style: TerminalS
             Some(ListState::Confirmed) => "current",
             Some(ListState::Pending) => "updating",
             Some(ListState::NotAccepted) => "not accepted",
-            Some(ListState::TooOld) => "too old",
-            Some(ListState::Offline) | None => "-",
+            Some(ListState::Offline | ListState::TooOld) | None => "-",
         };
         let or_dash = |text: &Option<String>| text.as_deref().map_or_else(|| "-".into(), escape);
         table.row([
@@ -188,13 +184,6 @@ pub fn removal(removed: &RemovedMember) -> String {
             ListState::NotAccepted,
             "! not enforced, because the list was not accepted",
             format!("\n  run there: {accept}"),
-        ),
-        (
-            ListState::TooOld,
-            "! not enforced, because kith is too old",
-            format!(
-                "\n  run there now: {kith} ban {id}\n  a new key gets past a ban, so also upgrade, and run: {accept}"
-            ),
         ),
     ] {
         lines.extend(

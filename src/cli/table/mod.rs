@@ -289,12 +289,8 @@ fn headline(status: &Status, now_ms: u64, style: TerminalStyle) -> String {
         Health::Ok => painted("ok", "32", style),
         Health::Degraded => painted("degraded", "31", style),
     };
-    let mut text = format!("{} ({}) is {word}\n", label(&status.label), status.id.0.short());
-    text += &health::problems(&status.problem_list, now_ms);
-    for problem in status.untyped_problems() {
-        text += &format!("  ! {}\n", escape_to(problem, kith_text::COMMAND_COLUMNS_MAX));
-    }
-    text
+    let problems = health::problems(&status.problem_list, now_ms);
+    format!("{} ({}) is {word}\n{problems}", label(&status.label), status.id.0.short())
 }
 
 /// How much of the network can be reached, as scripts read it.

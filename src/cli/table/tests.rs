@@ -58,13 +58,11 @@ fn status_begins_with_ourselves() {
     "#);
     let mut sick = us();
     sick.health = Health::Degraded;
-    sick.problems = vec!["no link\nyet".into()];
     sick.state_dir = None;
     sick.listen.clear();
     sick.counters.clear();
     insta::assert_snapshot!(status(&sick, &[], NOW_MS, TerminalStyle::default()), @r#"
     alice (11111111) is degraded
-      ! no link\nyet
     version    0.1.0
     uptime     5 min
     listening  nowhere
@@ -207,7 +205,9 @@ fn hostile_labels_never_reach_the_terminal() {
         p.label = evil.into();
         p.problem = Some(evil.into());
     });
-    let us = Status { label: evil.into(), problems: vec![evil.into()], ..us() };
+    let mut problem = kith_api::testing::problem();
+    (problem.text, problem.line) = (evil.into(), evil.into());
+    let us = Status { label: evil.into(), problem_list: vec![problem], ..us() };
     let mut way = cheapest(&view(), id(3)).unwrap();
     way.walk = Some(Err(messages::Refused { why: evil.into() }).into());
     let mut about = Why {

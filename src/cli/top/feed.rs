@@ -181,9 +181,13 @@ fn ask_all<T>(client: &Client, to: &NewsSender<T>) -> Result<Result<(), Disconne
     let status = client.call(&op::status())?;
     let peers = client.call(&op::peers())?;
     let letters = client.call(&op::letters().with("limit", 100))?;
-    let mut all = vec![News::Status(Box::new(status)), News::Peers(peers), News::Letters(letters)];
-    // A daemon of version 0.1.0 has no folders.
-    all.extend(client.call(&op::folders()).ok().map(News::Folders));
+    let folders = client.call(&op::folders())?;
+    let all = [
+        News::Status(Box::new(status)),
+        News::Peers(peers),
+        News::Letters(letters),
+        News::Folders(folders),
+    ];
     Ok(all.into_iter().try_for_each(|news| to.tell(news)))
 }
 

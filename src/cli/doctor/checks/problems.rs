@@ -16,10 +16,7 @@ pub(super) fn checks(status: &Status, out: &mut Vec<Check>) {
     };
     let listed = status.problem_list.iter().filter(|problem| !is_own_clock(problem));
     let (problems, notes): (Vec<_>, Vec<_>) = listed.partition(|problem| problem.counts());
-    let mut found = Vec::from_iter(problems.into_iter().map(|problem| check(problem, status)));
-    let untyped =
-        status.untyped_problems().iter().filter(|text| Some(*text) != status.clock.as_ref());
-    found.extend(untyped.map(|text| warning("health", text, "")));
+    let found = Vec::from_iter(problems.into_iter().map(|problem| check(problem, status)));
     if status.problems.is_empty() {
         out.push(match status.unknown_devices as u64 {
             0 => ok("health", "no problems"),

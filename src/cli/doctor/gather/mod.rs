@@ -157,7 +157,7 @@ fn ask(flags: &Flags) -> (DaemonAnswer, Option<Asked>) {
     let client = Client::to(found);
     let asked = client.call(&op::status()).and_then(|status| {
         let peers = client.call(&op::peers())?;
-        // Older daemons have no folders and no member list.
+        // A part of the daemon that does not answer must not hide the diagnosis of the rest.
         let folders = client.call(&op::folders()).map(|all| all.folders).unwrap_or_default();
         let members = client.call(&op::list_members()).ok().filter(|all| all.list.is_some());
         let has_member_list = members.is_some();
