@@ -81,7 +81,7 @@ test("who signs out hears nothing any more; a new link in the same tab lets in a
   await until("signed out", async () => (await gate(page).count()) === 1);
   await ended;
   await until("nothing behind the gate has the keyboard", () => page.evaluate(() => document.activeElement === document.body));
-  const key = await page.evaluate(() => localStorage.getItem("kith-page-key"));
+  const key = await page.evaluate(() => localStorage.getItem("kith-page-key") ?? localStorage.getItem("kith-seed"));
   assert.equal(key, null);
   const status = await page.evaluate(() => fetch("/api/v1/status").then((answer) => answer.status));
   assert.equal(status, 401);
@@ -112,6 +112,7 @@ test("without the daemon the page says so, and stays signed in across its restar
   const { page } = visit;
   visit.allow(REFUSED, GONE);
   const killed = await five.alice.kill();
+  const sent = await (await page.waitForRequest(/api\/v1/)).headerValue("x-kith-page");
   await until("it says so", async () => (await stream(page)) === "lost");
   t.diagnostic(`daemon killed -> the page says so: ${Date.now() - killed} ms`);
   assert.match(await page.locator("#stream").textContent(), /disconnected, retrying/);
@@ -120,6 +121,8 @@ test("without the daemon the page says so, and stays signed in across its restar
   await five.alice.start();
   await until("it is live again", async () => (await stream(page)) === "live", 30_000);
   assert.equal(await gate(page).count(), 0);
+  const replayed = await page.evaluate((key) => fetch("/api/v1/status", { headers: { "X-Kith-Page": key } }).then((answer) => answer.status), sent);
+  assert.equal(replayed, 401, "what it sent meanwhile is useless");
   await page.reload();
   await until("all are listed", async () => (await page.locator("[data-device]").count()) === 4);
 }));

@@ -7,7 +7,7 @@ import { inspect, SCREENS } from "./harness/inspect.mjs";
 import { suite } from "./harness/suite.mjs";
 
 const RESTART_MS = 120_000;
-const DOWN = /ERR_(CONNECTION|INCOMPLETE|EMPTY)|status of 50[23]/;
+const DOWN = /ERR_(CONNECTION|INCOMPLETE|EMPTY)|status of (401|50[23])/;
 const world = suite();
 
 async function change(visit, key, value) {

@@ -5,7 +5,7 @@ import { idOf } from "./world.mjs";
 export const LIST = idOf("list").slice(0, 32);
 export const RECOVERY_CODE = `kithrecovery1${"q4z2ypa7mbk".repeat(5)}`;
 /** The states of the first nodes; all others have confirmed. */
-const STATES = ["confirmed", "confirmed", "offline", "not-accepted", "too-old"];
+const STATES = ["confirmed", "confirmed", "offline", "not-accepted"];
 
 const refused = (why) => [409, { error: { code: "refused", what: "not done", why, try: "" } }];
 
@@ -39,7 +39,7 @@ export class Membership {
     this.list = LIST;
     this.members = nodes.map(({ id, label }, at) => ({
       id, name: label, role: at === admin ? "admin" : "member", has_owner_key: at === admin, invited_by: at === admin ? null : nodes[admin].label,
-      online: STATES[at] !== "offline", last_contact_ms: Date.now() - 7_200_000, version: STATES[at] === "too-old" ? "0.2.0" : "0.3.0", state: STATES[at] ?? "confirmed",
+      online: STATES[at] !== "offline", last_contact_ms: Date.now() - 7_200_000, version: "0.3.0", state: STATES[at] ?? "confirmed",
     }));
   }
 
@@ -68,7 +68,7 @@ export class Membership {
     }
     const members = this.members.filter((other) => other.role !== "removed" && other !== member && other.id !== this.world.me);
     const { id, name, has_owner_key } = member;
-    return [200, { id, name, dry_run, was_admin, has_owner_key, becomes_admin: false, invited: [], dropped: [], restored: [], revoked_invitations: revoked.length, list: LIST, members }];
+    return [200, { id, name, dry_run, was_admin, has_owner_key, becomes_admin: false, invited: [], dropped: [], restored: [], need_new_code: [], revoked_invitations: revoked.length, list: LIST, members }];
   }
 
   #invite({ uses = 1, unlimited, lifetime_s = 86_400, forever, name = null, replace }) {

@@ -136,7 +136,8 @@ export async function answer(world, method, path, asked, query) {
     if (head === "settings") {
       const row = SETTINGS.find((row) => row.key === asked.key);
       if (asked.value === "nonsense") return [409, failure("refused", `${asked.key} was not changed`, `expected a whole number from 0 to 1000000000000, not "nonsense"`, "")];
-      Object.assign(row, { value: asked.value ?? row.default, chosen: asked.value !== null, origin: asked.value === null ? "default" : "profiles/alice/settings.toml:4" });
+      const value = asked.value?.replace(/^(\d+) MiB$/, (_, number) => number * 2 ** 20);
+      Object.assign(row, { value: value ?? row.default, chosen: asked.value !== null, origin: asked.value === null ? "default" : "profiles/alice/settings.toml:4" });
       return [200, { applied: row.restart ? [] : [row.key], needs_restart: row.restart ? [row.key] : [] }];
     }
     const who = asked.who === undefined ? null : named(asked.who);

@@ -94,7 +94,7 @@ const server = createServer(async (request, response) => {
     if (path === "session" && request.method === "POST") {
       const { key } = await bodyOf(request);
       if (key !== "MOCK") return json(response, 401, failure("denied", "no session", "that key is used up", "run kith open again"));
-      return json(response, 200, { page_key: pageKey, id: world.me, label: world.nodes.get(world.me).label }, { "Set-Cookie": "kith=1; HttpOnly; SameSite=Strict; Path=/" });
+      return json(response, 200, { page_key: pageKey, seed: "seed", id: world.me, label: world.nodes.get(world.me).label }, { "Set-Cookie": "kith=1; HttpOnly; SameSite=Strict; Path=/" });
     }
     if (path.startsWith("saved/") && request.method === "GET") {
       response.writeHead(200, { "Content-Type": "application/octet-stream", "Content-Disposition": "attachment; filename=film.mkv" });

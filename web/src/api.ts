@@ -4,6 +4,7 @@ import type { Problem } from "./shapes";
 
 const BASE = "/api/v1/";
 const STORED = "kith-page-key";
+const SEED = "kith-seed";
 
 /** An error answer of the daemon. */
 export class Refused extends Error {
@@ -12,12 +13,11 @@ export class Refused extends Error {
   }
 }
 
-let pageKey = "";
 let over: (() => void) | null = null;
 
-export function useKey(key: string): void {
-  pageKey = key;
+export function useKey(key: string, seed: string): void {
   localStorage.setItem(STORED, key);
+  localStorage.setItem(SEED, seed);
 }
 
 /** The page key of the session; empty if there is none. */
@@ -26,32 +26,45 @@ export function storedKey(): string {
 }
 
 export function dropKey(): void {
-  pageKey = "";
   localStorage.removeItem(STORED);
+  localStorage.removeItem(SEED);
 }
 
 export function whenOver(call: () => void): void {
   over = call;
 }
 
-const headers = (): Record<string, string> => ({ "X-Kith-Page": pageKey });
+/** Whether the session has ended. A sign-out on this device withdraws the host names of other devices, hence 421. */
+export const isOver = ({ status }: Response): boolean => status === 401 || status === 421;
 
-/** Sends a request with the page key. Uses the new key if another tab has renewed the session. */
+/** Derives the page key for a run of the daemon. The seed is never sent, because another user may have the port while
+ *  kith is stopped. */
+async function renewKey(run: string | null): Promise<void> {
+  const seed = localStorage.getItem(SEED);
+  if (!run || !seed) return;
+  const encoder = new TextEncoder();
+  const key = await crypto.subtle.importKey("raw", encoder.encode(seed), { name: "HMAC", hash: "SHA-256" }, false, ["sign"]);
+  const mac = new Uint8Array(await crypto.subtle.sign("HMAC", key, encoder.encode(run)));
+  // Another tab may have signed in or out meanwhile.
+  if (seed === localStorage.getItem(SEED)) useKey(Array.from(mac, (byte) => byte.toString(16).padStart(2, "0")).join(""), seed);
+}
+
+/** Sends a request with the page key, and again if a restart or another tab has changed that key. */
 export async function send(path: string, init: RequestInit = {}): Promise<Response> {
-  if (!pageKey) pageKey = storedKey();
+  const sent = storedKey();
   const ask = () =>
     fetch(BASE + path, {
       credentials: "same-origin",
       cache: "no-store",
       ...init,
-      headers: { ...headers(), ...(init.headers as Record<string, string> | undefined) },
+      headers: { "X-Kith-Page": storedKey(), ...(init.headers as Record<string, string> | undefined) },
     });
   let answer = await ask();
-  if (answer.status === 401 && storedKey() && storedKey() !== pageKey) {
-    pageKey = storedKey();
-    answer = await ask();
+  if (answer.status === 401) {
+    await renewKey(answer.headers.get("X-Kith-Run"));
+    if (storedKey() !== sent) answer = await ask();
   }
-  if (answer.status === 401 && path !== "session") over?.();
+  if (isOver(answer) && path !== "session") over?.();
   return answer;
 }
 

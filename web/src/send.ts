@@ -39,7 +39,7 @@ export function askWhoJoins(app: App, { name, ticket }: { name: string; ticket: 
     const letter = await post<Pushed>("letters", { to: String(data.get("to")).trim(), text });
     app.written.keep(letter.id, text);
     said(`Invited ${nameOf({ id: letter.to, label: letter.label })} to ${name}`);
-    for (const warning of letter.warnings ?? []) noted(visible(warning, 300));
+    for (const warning of letter.warnings) noted(visible(warning, 300));
   });
 }
 
@@ -48,7 +48,7 @@ export async function sendFile(app: App, to: string, file: Sent, message = ""): 
   const letter = await post<Pushed>("letters", { to, text });
   app.written.keep(letter.id, text);
   said(`Sent ${file.name} to ${nameOf({ id: letter.to, label: letter.label })}`);
-  for (const warning of letter.warnings ?? []) noted(visible(warning, 300));
+  for (const warning of letter.warnings) noted(visible(warning, 300));
 }
 
 /** Sends a file as soon as its transfer has made the ticket. */

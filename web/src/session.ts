@@ -17,7 +17,7 @@ export async function enter(): Promise<string | null> {
     history.replaceState(null, "", location.pathname + location.search);
     try {
       const opened = await post<Session>("session", { key });
-      useKey(opened.page_key);
+      useKey(opened.page_key, opened.seed);
       return opened.id;
     } catch {
       // The key may be used up because the page was reloaded. The session may still be valid.

@@ -1,7 +1,7 @@
 // Reads the event stream with fetch, because EventSource cannot send the page key. Reconnects
 // automatically.
 
-import { send } from "./api";
+import { isOver, send } from "./api";
 import type { Event } from "./store";
 
 const WAIT_FIRST_MS = 500;
@@ -92,7 +92,7 @@ async function once(push: (event: Event) => void, left: AbortSignal): Promise<st
       signal: AbortSignal.any([stop.signal, left]),
       headers: { Accept: "text/event-stream" },
     });
-    if (answer.status === 401) return null;
+    if (isOver(answer)) return null;
     if (!answer.ok || !answer.body) {
       const body = await answer.json().catch(() => null);
       return String(body?.error?.why ?? `kith returned HTTP ${answer.status}`);

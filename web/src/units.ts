@@ -1,16 +1,16 @@
-// The values of settings in human units. Both directions are exact, so showing a value never changes it.
+// The values of settings in human units. They are exact, and the daemon reads them back unchanged.
 
 type Scale = readonly (readonly [string, number])[];
 
 const BYTES: Scale = [
-  ["PiB", 2 ** 50], ["TiB", 2 ** 40], ["TB", 1e12], ["GiB", 2 ** 30], ["GB", 1e9], ["MiB", 2 ** 20], ["MB", 1e6], ["KiB", 2 ** 10], ["kB", 1e3], ["B", 1],
+  ["TiB", 2 ** 40], ["TB", 1e12], ["GiB", 2 ** 30], ["GB", 1e9], ["MiB", 2 ** 20], ["MB", 1e6], ["KiB", 2 ** 10], ["kB", 1e3], ["B", 1],
 ];
 const SECONDS: Scale = [["d", 86_400], ["h", 3600], ["min", 60], ["s", 1], ["ms", 0.001]];
-const SCALES: Record<string, Scale> = { bytes: BYTES, bytes_per_second: BYTES, seconds: SECONDS };
+export const SCALES: Record<string, Scale> = { bytes: BYTES, bytes_per_second: BYTES, seconds: SECONDS };
 
 type Unit = string | null | undefined;
 
-/** Removes the rounding error of a product or quotient. */
+/** Removes the rounding error of a quotient. */
 const exact = (number: number): number => (Number.isInteger(number) ? number : Number(number.toPrecision(15)));
 
 /** A value in the largest unit that divides it, such as "12 MiB/s". Other values, such as "auto", stay as they are. */
@@ -22,13 +22,4 @@ export function withUnit(value: string, unit: Unit): string {
   const divides = (factor: number): boolean => (factor < 1 ? Number.isInteger(exact(number / factor)) : number % factor === 0);
   const step = scale.find(([, factor]) => divides(factor));
   return step ? `${exact(number / step[1])} ${step[0]}${unit === "bytes_per_second" ? "/s" : ""}` : value;
-}
-
-/** What the user typed, in bytes or seconds. Anything else is left for the daemon to accept or refuse. */
-export function withoutUnit(typed: string, unit: Unit): string {
-  const [, number, name] = /^\s*(\d+(?:\.\d+)?)\s*([a-z]+)(?:\/s)?\s*$/i.exec(typed) ?? [];
-  const step = SCALES[unit ?? ""]?.find(([one]) => one.toLowerCase() === name?.toLowerCase());
-  if (!step) return typed;
-  const value = Number(number) * step[1];
-  return String(unit === "seconds" ? exact(value) : Math.round(value));
 }

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { choicesOf } from "../src/devices/choices";
 import type { NodeState } from "../src/shapes";
 
-const device = (digit: string, label: string, state: NodeState = "alive") => ({ id: digit.repeat(64), label, state, addrs: [], since_ms: 1, banned: false });
+const device = (digit: string, label: string, state: NodeState = "alive") => ({ id: digit.repeat(64), label, state, addrs: [], relay: false, mailbox: false, since_ms: 1, banned: false });
 
 it("offers offline devices, tells namesakes apart, and leaves out this, banned and removed devices", () => {
   const nodes = [device("0", "me"), device("1", "pi"), device("2", "pi", "failed"), device("3", "banned"), device("4", "removed")];

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { copiesLine, onlyHereLine, onlyHerePaths } from "../src/folders/safety";
-import { briefOf, destinationOf, listOf, ofFolder, timesOf, titleOf } from "../src/health/problems";
+import { briefOf, destinationOf, ofFolder, timesOf, titleOf } from "../src/health/problems";
 import { reportLine } from "../src/health/report";
 import { deviceVerdict, folderVerdict, networkVerdict, type Verdict } from "../src/health/verdict";
 import type { DeviceHealth, Folder, FolderNotice, HealthProblem, MemberProgress, Status } from "../src/shapes";
@@ -17,12 +17,6 @@ const folder = (more: Partial<Folder> = {}): Folder => ({ state: "up_to_date", s
 const shown = ({ words, tone }: Verdict): string => `${tone}: ${words}`;
 
 describe("the list of problems", () => {
-  it("has the sentences of a daemon only if that has no typed list", () => {
-    const status = { id: "a", label: "laptop", problems: ["the hook failed"] } as Status;
-    expect(listOf(status)).toMatchObject([{ id: "", text: "the hook failed", device: { id: "a" } }]);
-    expect(listOf({ ...status, problem_list: [problem()] })).toEqual([problem()]);
-  });
-
   it("finds a folder's problems by its path, without notes", () => {
     const list = [problem({ folder: PAPERS }), problem({ folder: PAPERS, severity: "note" }), problem({ folder: { ...PAPERS, path: "/twin" } })];
     expect(ofFolder({ problem_list: list } as Status, "/papers")).toEqual([list[0]]);
@@ -49,7 +43,6 @@ describe("green means safe", () => {
     ["safe: healthy", { problem_list: [problem({ severity: "note" })] }, []],
     ["warning: 1 problem", { problem_list: [problem({ severity: "critical", muted: true }), problem()] }, []],
     ["critical: 2 problems", { problem_list: [problem({ severity: "critical" }), problem()] }, []],
-    ["warning: 1 problem", { problems: ["of an older daemon"] }, []],
     ["neutral: 1 muted", { problem_list: [problem({ muted: true })] }, []],
     ["neutral: 2 devices unknown", { unknown_devices: 2 }, []],
     ["neutral: 3 changes only here", {}, [folder({ safety: { ...SAFETY, only_here: 3 } })]],

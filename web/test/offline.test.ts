@@ -5,7 +5,7 @@ import { idOf } from "./some";
 
 const MINUTE = 60_000;
 const NOW = 1_000 * MINUTE;
-const row = (n: number, state: NodeState, minutes: number): NodeRow => ({ id: idOf(n), label: "", state, addrs: [], since_ms: NOW - minutes * MINUTE });
+const row = (n: number, state: NodeState, minutes: number): NodeRow => ({ id: idOf(n), label: "", state, addrs: [], relay: false, mailbox: false, since_ms: NOW - minutes * MINUTE });
 const gone = (rows: NodeRow[]): string[] => goneOf(rows, NOW).map((one) => one.id);
 
 describe("who is left out as offline", () => {

@@ -630,7 +630,7 @@ const tests = {
     await page.click('dialog button:text-is("Preview")');
     assert.doesNotMatch(await page.locator(".plan:not(:empty)").textContent(), /invitation/);
     await page.click("dialog button.danger");
-    assert.match(await page.locator(".removal").textContent(), /Offline: carol\..*Too old to enforce it: erin\..*kith ban \w{64}.*Not enforced on dave.*kith members accept \w{32}/);
+    assert.match(await page.locator(".removal").textContent(), /Offline: carol\..*Not enforced on dave.*kith members accept \w{32}/);
     assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390);
     assert.deepEqual(odd, []);
   },

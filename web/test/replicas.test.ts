@@ -22,7 +22,7 @@ it("reads a policy with or without a quota", () => {
 
 it("refuses a policy that would have to be guessed", () => {
   for (const keep of ["90", "", "0 d", "-1 d", "3 m", "5 ms", "1 GiB"]) expect(() => policyOf(keep, "")).toThrow(`Cannot use "${keep}"`);
-  for (const max of ["200", "lots", "0.1 B"]) expect(() => policyOf("1 d", max)).toThrow(`Cannot use "${max}"`);
+  for (const max of ["200", "lots", "0.1 B", "10 Mb", "10 MB/s", "1.2.3 GB"]) expect(() => policyOf("1 d", max)).toThrow(`Cannot use "${max}"`);
 });
 
 it("reports no damage only if a verification found none", () => {

@@ -7,7 +7,7 @@ export const idOf = (n: number): string => n.toString(16).padStart(64, "0");
 
 export const node = (n: number, state: NodeState = "alive", label = `node ${n}`): Event => ({
   name: "node",
-  data: { schema: 1, id: idOf(n), label, state, addrs: [], since_ms: 1 } satisfies NodeRow & { schema: number },
+  data: { schema: 1, id: idOf(n), label, state, addrs: [], relay: false, mailbox: false, since_ms: 1 } satisfies NodeRow & { schema: number },
 });
 
 export const link = (from: number, to: number, rtt_us = 500): Event => ({

@@ -84,7 +84,7 @@ function change(app: App, element: HTMLElement, row: Transfer): void {
   const done = row.bytes > 0 ? Math.min(1, row.bytes_done / row.bytes) : row.phase === "done" ? 1 : 0;
   fillBar(part(".bar"), Math.round(done * 100), title);
   setText(part(".numbers"), numbers(row, done, over));
-  const problem = visible(row.problem ?? "", 400) || (row.left_out ?? []).map((one) => visible(one, 120)).join("; ");
+  const problem = visible(row.problem ?? "", 400) || row.left_out.map((one) => visible(one, 120)).join("; ");
   setText(part(".problem"), problem);
   fillReceivers(part(".receivers"), row.receivers);
   const sources = over ? [] : row.sources;

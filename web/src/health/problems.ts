@@ -3,27 +3,8 @@
 import type { HealthProblem, Status } from "../shapes";
 import { ago, nameOf, time, visible } from "../words";
 
-/** Everything in the list, with notes and muted problems. An older daemon has only sentences, which get no ID. */
-export function listOf(status: Status | null): HealthProblem[] {
-  if (!status) return [];
-  return status.problem_list ?? (status.problems ?? []).map((text) => ({
-    id: "",
-    kind: "other",
-    severity: "warning",
-    area: "log",
-    device: { id: status.id, label: status.label },
-    folder: null,
-    since_ms: 0,
-    reported_ms: null,
-    text,
-    summary: "",
-    remedy: "",
-    fixes: [],
-    line: text,
-    muted: false,
-    muted_until_ms: null,
-  }));
-}
+/** Everything in the list, with notes and muted problems. */
+export const listOf = (status: Status | null): HealthProblem[] => status?.problem_list ?? [];
 
 export const isNote = ({ severity }: HealthProblem): boolean => severity === "note";
 

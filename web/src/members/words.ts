@@ -12,12 +12,11 @@ export interface Advice {
 
 const NAMES_MAX = 20;
 
-export const LIST_STATES: Record<ListState, string> = {
+export const LIST_STATES: Partial<Record<ListState, string>> = {
   confirmed: "enforces the list",
   pending: "updating",
   offline: "updates when it returns",
   "not-accepted": "list not accepted",
-  "too-old": "version too old",
 };
 
 export function names(all: readonly string[]): string {
@@ -47,19 +46,15 @@ export function memberFacts(member: Member, me: string, now = Date.now()): strin
 
 /** What to run on the members that do not enforce the list. */
 export function unenforced(members: readonly Member[], list: string): Advice[] {
-  const command = `kith members accept ${list}`;
   const waiting = inState(members, "not-accepted");
-  const old = inState(members, "too-old");
-  return present([
-    waiting && { text: `Not enforced on ${waiting}. There, accept the list under Devices, or run:`, command, warning: true },
-    old && { text: `Not enforced on ${old}. Upgrade kith there, then run:`, command, warning: true },
-  ]);
+  const text = `Not enforced on ${waiting}. There, accept the list under Devices, or run:`;
+  return present([waiting && { text, command: `kith members accept ${list}`, warning: true }]);
 }
 
 /** What else a removal changes. */
 function consequences(removed: RemovedMember): Advice[] {
   const name = visible(removed.name);
-  const replicas = removed.need_new_code ?? [];
+  const replicas = removed.need_new_code;
   const listed = (label: string, members: string[]): Advice | false => members.length > 0 && { text: `${label}: ${names(members)}.` };
   return present([
     removed.becomes_admin && { text: `This device takes over as admin, because ${name} was the last one.` },
@@ -82,12 +77,10 @@ export function removalResult(removed: RemovedMember): Advice[] {
   const confirmed = inState(members, "confirmed");
   const pending = inState(members, "pending");
   const offline = inState(members, "offline");
-  const old = inState(members, "too-old");
   return present([
     confirmed && { text: `Confirmed: ${confirmed}.` },
     pending && { text: `Not confirmed yet: ${pending}. Devices shows when they have.` },
     offline && { text: `Offline: ${offline}. If they have accepted the list, they learn of it from any device when they return.` },
-    old && { text: `Too old to enforce it: ${old}. Until they are upgraded, ban it there; a new key gets past a ban.`, command: `kith ban ${removed.id}`, warning: true },
     ...unenforced(members, removed.list),
     ...consequences(removed),
   ]);

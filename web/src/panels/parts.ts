@@ -35,7 +35,7 @@ export function fillPlace(element: HTMLElement, path: string): void {
 
 /** Shows who got something of a file from here, and how fast. */
 export function fillReceivers(list: HTMLElement, receivers: FileRow["receivers"]): void {
-  keyed(list, receivers ?? [], ({ id }) => id, () => h("li"), (item, { id, label, bytes, bytes_per_second: rate }) =>
+  keyed(list, receivers, ({ id }) => id, () => h("li"), (item, { id, label, bytes, bytes_per_second: rate }) =>
     setText(item, `to ${nameOf({ id, label })}: ${size(bytes)}${rate ? `, ${size(rate)}/s` : ""}`));
 }
 

@@ -20,7 +20,7 @@ export class Ports {
     const list = h("div", { class: "list" });
     this.element = h("section", { class: "ports", hidden: true }, h("h3", {}, "Forwarded ports"), list);
     this.#rows = new Polled<Forwards>("forwards", shown, ({ forwards, offers }) => {
-      this.offers.show(offers ?? []);
+      this.offers.show(offers);
       this.element.hidden = forwards.length === 0;
       keyed(list, forwards, (row) => String(row.local), (row) => this.#make(row), change);
     });

@@ -223,7 +223,7 @@ export class Thread {
       replace("letters", { with: this.#who });
       this.#sent.set(letter.id, letter);
       this.#text.value = "";
-      for (const warning of letter.warnings ?? []) noted(visible(warning, 300));
+      for (const warning of letter.warnings) noted(visible(warning, 300));
       this.show();
       this.changed();
     } catch (error) {

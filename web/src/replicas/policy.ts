@@ -1,12 +1,14 @@
 // Reads the policy of a hosted replica from what the user typed.
 
 import { Refused } from "../api";
-import { withoutUnit } from "../units";
+import { SCALES } from "../units";
 
-/** The unit is required: "90", read as seconds, would expire the history. */
+/** The unit is required: "90", read as seconds, would expire the history. "Mb" may mean bits, so the daemon refuses it, too. */
 function amount(typed: string, unit: string, example: string): number {
-  const value = withoutUnit(typed, unit);
-  if (value !== typed && /^[1-9]\d*$/.test(value)) return Number(value);
+  const [, number, name] = /^\s*([\d.]+)\s*(?![KMGT]b)([A-Za-z]+)\s*$/.exec(typed) ?? [];
+  const [, factor = 0] = SCALES[unit]?.find(([one]) => one.toLowerCase() === name?.toLowerCase()) ?? [];
+  const value = Math.round(Number(number) * factor);
+  if (value > 0) return value;
   throw new Refused({ code: "usage", what: `Cannot use "${typed}"`, why: "It needs a positive number and a unit.", try: example });
 }
 

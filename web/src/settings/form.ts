@@ -6,7 +6,7 @@ import { failureOf } from "../failure";
 import { noticesSwitch } from "../notices";
 import { hint } from "../panels/parts";
 import type { ExplainedSetting, Reload, Settings } from "../shapes";
-import { withoutUnit, withUnit } from "../units";
+import { withUnit } from "../units";
 import { visible } from "../words";
 import { fromLines, toLines } from "./lists";
 
@@ -44,7 +44,7 @@ function make(initial: ExplainedSetting, changed: () => void): HTMLElement {
   let row = initial;
   const isList = row.default === "[]";
   const shown = (value: string): string => (isList ? toLines(value) : withUnit(value, row.unit));
-  const parsed = (typed: string): string => (isList ? fromLines(typed) : withoutUnit(typed, row.unit));
+  const parsed = (typed: string): string => (isList ? fromLines(typed) : typed);
   const id = `setting-${row.key.replaceAll(".", "-")}`;
   const checkbox = row.choices.join() === "true,false" ? h("input", { type: "checkbox", id, name: row.key }) : null;
   const input = checkbox ?? (row.choices.length
