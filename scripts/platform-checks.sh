@@ -33,17 +33,17 @@ need_wine() {
     need_windows_tools
 }
 
-# Warnings are errors, so that the build is also the type check.
 cargo_for_windows() { # COMMAND ARGUMENT...
     cargo "$1" --quiet --locked --target "$WINDOWS" \
         --config "target.$WINDOWS.rustflags=['-Dwarnings']" \
         --config "target.$WINDOWS.runner=['python3', '''$LAB''', '--timeout=300', 'wine']" "${@:2}"
 }
 
-build_windows() (
+check_windows() (
     need_windows_tools
-    cargo_for_windows clippy --package kith-os --all-targets &&
-        cargo_for_windows test --package kith-os --tests --no-run && cargo_for_windows build --package kith
+    local flags=(--target "$WINDOWS" --config "target.$WINDOWS.rustflags=['-Dwarnings']")
+    cargo_without_c "$WINDOWS" clippy "${flags[@]}" --package kith-os --all-targets &&
+        cargo_without_c "$WINDOWS" check "${flags[@]}" --package kith
 )
 
 test_under_wine() (

@@ -9,7 +9,7 @@ NEEDS=(cc:gcc openssl:openssl ip:iproute2 nft:nftables iptables:iptables curl:cu
     systemd-analyze:systemd) # not systemd-sysv: nothing is started or replaced
 # Without these, some tests or steps are skipped.
 OPTIONAL_NEEDS=(busybox:busybox dpkg-deb:dpkg zip:zip)
-PLATFORM_NEEDS=("${MINGW_NEEDS[@]}" wine:wine /usr/lib/wine/wine64:wine64)
+WINE_NEEDS=(wine:wine /usr/lib/wine/wine64:wine64)
 
 has_browser() {
     local name
@@ -25,10 +25,13 @@ has_yaml() {
     return 1
 }
 
-install_needs() { # FOR_WINDOWS
-    local for_windows=$1 missing lack version how='' as_root='' needs=("${NEEDS[@]}")
+install_needs() { # FOR_WINDOWS FOR_WINE
+    local for_windows=$1 for_wine=$2 missing lack version how='' as_root='' needs=("${NEEDS[@]}")
     can_install_packages && as_root=1 && needs+=("${OPTIONAL_NEEDS[@]}")
-    [[ -z $as_root || -z $for_windows || $(uname -m) != x86_64 ]] || needs+=("${PLATFORM_NEEDS[@]}")
+    if [[ -n $as_root && $(uname -m) == x86_64 ]]; then
+        [[ -z $for_windows ]] || needs+=("${MINGW_NEEDS[@]}")
+        [[ -z $for_wine ]] || needs+=("${WINE_NEEDS[@]}")
+    fi
     mapfile -t missing < <(missing_packages "${needs[@]}")
     # Chromium needs a font to draw text.
     has_browser || missing+=(chromium fonts-dejavu-core)

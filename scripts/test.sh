@@ -10,11 +10,11 @@ source "$ROOT/scripts/platform-checks.sh"
 source "$ROOT/scripts/test-needs.sh"
 cd "$ROOT"
 
-FULL_STEPS=('slow tests' 'slow core tests' 'long simulations')
+FULL_STEPS=('slow tests' 'long simulations')
 SYSTEM_STEPS=('system tests' scripts python javascript 'cargo deny' 'cargo fmt' 'cargo clippy' tiers
     page alerts 'replica format' browser 'five nodes')
-PLATFORM_STEPS=(macOS 'Windows build' 'Wine unit tests' 'Wine smoke test')
-RELEASE_STEPS=('cargo doc' 'macOS program') # in no tier
+PLATFORM_STEPS=(macOS Windows)
+RELEASE_STEPS=('cargo doc' 'macOS program' 'Wine unit tests' 'Wine smoke test') # in no tier
 STEPS=(tests "${FULL_STEPS[@]}" "${SYSTEM_STEPS[@]}" "${PLATFORM_STEPS[@]}" "${RELEASE_STEPS[@]}")
 
 usage() {
@@ -23,10 +23,10 @@ usage: scripts/test.sh               the quick tests, as cargo test; needs only 
        scripts/test.sh --only PACKAGE [FILTER] [OPTION...]
                                      the same for one package, or for its tests whose names contain FILTER;
                                      options include --list, --nocapture, and --ignored for the other tiers
-       scripts/test.sh --full        the other tests that need no root, and long simulations
+       scripts/test.sh --full        the slow tests, and long simulations
        scripts/test.sh --system      the tests that need root or other programs, the linters and the browser;
                                      as root, it installs what they need
-       scripts/test.sh --platforms   macOS and Windows
+       scripts/test.sh --platforms   type checks for macOS and Windows
        scripts/test.sh STEP...       only these steps
 
 Several tiers in one command take less time. --quick names the default tier.
@@ -134,23 +134,24 @@ browser() (
 # These steps only compute, so a busy processor cannot change their result.
 building_steps() { step 'optimised build' build_optimised; }
 computing_steps() {
-    step 'cargo clippy' cargo_without_c "$HOST" clippy --all-targets -- -D warnings
-    step 'tiers' tiers
-    step 'macOS' lint_macos
-    step 'Windows build' build_windows
-    # Last, because these use all cores, unlike the end of a build.
-    step 'slow core tests' each_program slow_core_tests_of
+    step 'cargo clippy' in_lint_directory cargo_without_c "$HOST" clippy --all-targets -- -D warnings
+    step 'macOS' in_lint_directory lint_macos
+    step 'Windows' in_lint_directory check_windows
+    step 'long simulations' long_simulations
 }
-simulating_steps() { step 'long simulations' each_program simulations_of; }
 
-for_windows=''
+# Cargo locks its directory while it builds, and the tests in the foreground must not wait for that.
+in_lint_directory() { CARGO_TARGET_DIR=$TARGET_DIR/lint "$@"; }
+
+for_windows='' for_wine=''
 for name in "${selected[@]}"; do
     case $name in
-    tests) ;;
-    tiers | 'slow '* | 'long simulations') selected+=('optimised build') ;;
+    tests | tiers) ;;
+    'slow tests' | 'long simulations') selected+=('optimised build') ;;
     'system tests') selected+=('what tests need' 'optimised build') ;;
     'cargo '* | macOS*) selected+=('rustup fmt' 'rustup clippy') ;;
     Win*)
+        [[ $name == Windows ]] || for_wine=1
         for_windows=1 selected+=('rustup clippy')
         # Otherwise these steps are skipped if their tools are missing.
         if can_install_packages; then selected+=('what tests need'); fi
@@ -165,10 +166,11 @@ for component in fmt clippy; do
         rustup component add "${component/fmt/rustfmt}"
 done
 # The default tier and the build may need some of the packages.
-if is_selected tests || ! has cc; then step 'what tests need' install_needs "$for_windows"; fi
+if is_selected tests || ! has cc; then step 'what tests need' install_needs "$for_windows" "$for_wine"; fi
 step 'tests' quick_tests
+step 'tiers' tiers
 beside 'what tests need' building_steps
-step 'what tests need' install_needs "$for_windows"
+step 'what tests need' install_needs "$for_windows" "$for_wine"
 step 'scripts' scripts/lint.sh shell
 step 'python' scripts/lint.sh python
 step 'javascript' scripts/lint.sh javascript
@@ -179,19 +181,23 @@ step 'alerts' alerts
 await_background
 # If everything can be tested, a skipped test is a failure.
 if is_selected 'system tests' && all_can_be_tested; then export KITH_TESTS_COMPLETE=1; fi
-if is_selected tests || is_selected 'slow tests'; then note_other_tiers; fi
 if is_selected 'slow tests'; then beside 'slow tests' computing_steps; else beside 'system tests' computing_steps; fi
-step 'slow tests' each_program slow_tests_of
+step 'slow tests' slow_tests
 step 'system tests' system_tests
 export KITH_NODE=$TARGET_DIR/debug/kith # as the tests have built it
 step 'replica format' replica_format
 step 'browser' browser
 step 'five nodes' scripts/start.sh --fresh --for 5
 await_background
-beside 'Wine smoke test' simulating_steps
 step 'Wine unit tests' test_under_wine
 step 'Wine smoke test' smoke_test_under_wine
-await_background
 RUSTDOCFLAGS='-D warnings' step 'cargo doc' cargo_without_c "$HOST" doc --no-deps --document-private-items
 step 'macOS program' check_macos
+mapfile -t -O "${#left_out[@]}" left_out < <(skipped_tests)
+if is_selected tests; then
+    is_selected 'slow tests' || left_out+=('the slow tests, and more seeds of the simulators: scripts/test.sh --full')
+    is_selected 'system tests' ||
+        left_out+=('the tests that need root or other programs, the linters and the browser: scripts/test.sh --system')
+    is_selected macOS || left_out+=('macOS and Windows: scripts/test.sh --platforms')
+fi
 summary

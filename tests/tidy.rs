@@ -353,6 +353,13 @@ fn tests_are_not_silently_left_out_and_name_no_machine() {
                     marks[0]
                 ));
             }
+            if line.contains(&ignore) {
+                let mut below = source.lines[number..].iter();
+                let test = below.find(|line| line.contains("fn ")).expect("its test");
+                if line.contains(&marks[1]) != test.contains("fn system_") {
+                    wrong.push(format!("{at}: exactly the system tests begin with system_"));
+                }
+            }
             if homes.iter().any(|home| says(&line.replace(excused, ""), home)) {
                 wrong.push(format!(
                     "{at}: a path of one machine; use tempfile or env!(\"CARGO_…\")"

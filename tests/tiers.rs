@@ -1,4 +1,4 @@
-//! What the default tier must contain, and how `scripts/tiers.sh` selects the other tiers.
+//! What the default tier must contain, and how `scripts/tiers.sh` runs tests.
 
 use std::fs;
 use std::path::Path;
@@ -50,80 +50,40 @@ fn the_default_tier_uses_the_profile_of_the_start_script_which_optimises_none_of
     assert_eq!(optimised.keys().find(|name| name.starts_with("kith")), None);
 }
 
-/// A test program whose ignored tests are in the file `marks`. The test `bad` fails.
-const PROGRAM: &str = r#"#!/bin/bash
-case "$*" in
-*--list) sed 's/ .*/: test/' marks ;;
---exact*) sed -E 's/([^ ]+) /test \1 ... ignored, /' marks ;;
-*) echo "ran ${*:4}" && [[ $* != *bad* ]] ;;
-esac"#;
-
-const MARKS: &str = "long full: slow\nmounts system: needs root, to mount a disk\n\
-                     shell system: needs sh and bash\nrare system: needs sh and no-such-program\n";
-
-/// Runs functions of `tiers.sh` on [`PROGRAM`], in a tree whose only written test is `long`.
-fn with_marks(marks: &str, commands: &str) -> Done {
+/// Runs functions of `tiers.sh` with a shell script in place of cargo, in a tree whose only written
+/// test is `long`.
+fn with_cargo(cargo: &str, commands: &str) -> Done {
     let dir = tempfile::tempdir().unwrap();
-    fs::write(dir.path().join("marks"), marks).unwrap();
     let script = format!(
         r#"set -euo pipefail
         for part in lib toolchain steps tiers; do source "$0/scripts/$part.sh"; done
         mkdir src tests && printf '#[test]\nfn long()' >tests/one.rs
-        say "$1" >program && chmod +x program
-        printf '.\tone\t./program\n' >"$step_files/programs"
+        printf '#!/bin/bash\n%s' "$1" >cargo && chmod +x cargo
+        HOST=host PATH=$PWD:$PATH
         {commands}"#
     );
     let mut bash = Command::new("bash");
-    Done::of(bash.args(["-c", &script, ROOT, PROGRAM]).current_dir(&dir).output().unwrap())
+    Done::of(bash.args(["-c", &script, ROOT, cargo]).current_dir(&dir).output().unwrap())
 }
 
 #[test]
-fn the_full_tier_runs_all_that_it_can_without_root_and_nothing_twice() {
-    let ran = |commands| with_marks(MARKS, commands).stdout.replace("-- one\n", "");
-    assert_eq!(ran("each_program slow_tests_of"), "ran long shell\n");
-    assert_eq!(
-        ran("selected=('system tests'); each_program slow_tests_of; each_program system_tests_of"),
-        "ran long\nran mounts shell rare\n"
-    );
-    assert_eq!(
-        ran("echo 'long full: slow' >marks; each_program system_tests_of; echo none"),
-        "none\n"
-    );
+fn a_failed_unit_test_fails_the_step_and_the_other_programs_still_run() {
+    let done = with_cargo(r#"echo "ran $1"; [[ $* != *--lib* ]]"#, "slow_tests");
+    assert_eq!((done.code, &*done.stdout), (Some(1), "ran test\nran test-optimised\n"), "{done:?}");
 }
 
 #[test]
-fn a_failed_test_or_a_program_that_cannot_list_its_tests_fails_the_step() {
-    for before in ["true", "rm program"] {
-        let done = with_marks("bad full: slow\n", &format!("{before}; each_program slow_tests_of"));
-        assert!(done.code == Some(1) && done.stderr.contains("have failed: one"), "{done:?}");
-    }
-}
-
-#[test]
-fn the_summary_says_what_was_left_out_and_how_to_run_it() {
-    let said = with_marks(MARKS, "selected=(tests); step tests note_other_tiers; summary").stdout;
-    for (what, how) in
-        [("- 1 slow", "--full"), ("- 3 tests", "--system"), ("- macOS", "--platforms")]
-    {
-        assert!(said.lines().any(|line| line.starts_with(what) && line.ends_with(how)), "{said}");
-    }
-}
-
-#[test]
-fn a_test_that_is_not_compiled_or_has_no_known_tier_is_found() {
-    assert_eq!(with_marks(MARKS, "all_tests_have_a_tier").code, Some(0));
-    for marks in ["other full: slow\n", "long later: maybe\n"] {
-        let done = with_marks(marks, "all_tests_have_a_tier");
-        assert!(done.code == Some(1) && done.stderr.contains("in no tier: long"), "{done:?}");
-    }
+fn a_test_that_is_not_compiled_is_found() {
+    assert_eq!(with_cargo("echo 'one::long: test'", "all_tests_are_compiled").code, Some(0));
+    let done = with_cargo("echo 'one::other: test'", "all_tests_are_compiled");
+    assert!(done.code == Some(1) && done.stderr.contains("not compiled: long"), "{done:?}");
 }
 
 #[test]
 fn a_process_that_a_failed_test_leaves_behind_does_not_hold_up_the_run() {
-    let done = with_marks(
-        MARKS,
-        r#"with_output_in out sh -c 'sleep 40 & echo $! >left; echo failed >&2; exit 3' || say $?
-        cat out; ((SECONDS < 40)) && kill "$(<left)""#,
+    let done = with_cargo(
+        "sleep 40 & echo $! >left; echo 'SKIPPED one' >&2; exit 3",
+        r#"run_tests test -- || say $?; skipped_tests; ((SECONDS < 40)) && kill "$(<left)""#,
     );
-    assert_eq!((done.code, &*done.stdout), (Some(0), "failed\n3\nfailed\n"), "{done:?}");
+    assert_eq!((done.code, &*done.stdout), (Some(0), "SKIPPED one\n3\none\n"), "{done:?}");
 }
