@@ -3,7 +3,7 @@
 use kith_api::op;
 use kith_settings::edit::{self, EditError};
 use kith_settings::{Loaded, load};
-use kith_store::members::MEMBERS_FILE;
+use kith_store::members;
 use kith_text::program::KITH;
 use kith_text::{escape, escape_to};
 use toml::Value;
@@ -56,9 +56,7 @@ fn set(node: &OwnNode, key: &str, value: &str) -> Result<(), CliError> {
     {
         print_note(&format!("warning: {warning}"));
     }
-    if key == "label"
-        && loaded.state_dir.as_ref().is_some_and(|dir| dir.join(MEMBERS_FILE).exists())
-    {
+    if key == "label" && loaded.state_dir.as_deref().is_some_and(members::exists) {
         print_note(&format!(
             "warning: the member list names this node; to change that name, run {KITH} rename NAME"
         ));

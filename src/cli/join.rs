@@ -23,7 +23,7 @@ use kith_os::ownership::is_mine;
 use kith_os::program::{host_name, replace_with};
 use kith_settings::{Loaded, Sources, load};
 use kith_store::book_db::{BOOK_FILE, BookDb};
-use kith_store::members::MEMBERS_FILE;
+use kith_store::members;
 use kith_store::state_dir::StateDir;
 use kith_text::pasted::{PasteError, PastedCode, find};
 use kith_text::program::PROGRAM;
@@ -298,8 +298,7 @@ impl OwnNode {
     }
 
     fn has_member_list(&self, settings: &Loaded) -> bool {
-        let stored =
-            daemon::state_dir(&self.flags).is_some_and(|dir| dir.join(MEMBERS_FILE).exists());
+        let stored = daemon::state_dir(&self.flags).is_some_and(|dir| members::exists(&dir));
         stored || settings.settings.network.member_list != ListSetting::Stored
     }
 

@@ -195,6 +195,10 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         );
         failed("cannot read the member list", &error, &remedy)
     })?;
+    // A full disk must not prevent the start. The next change of the list tries again.
+    if let Err(error) = member_store.save_copy(&members) {
+        log::warn!("cannot save the copy of the member list: {}", chain(&error));
+    }
     let start_ms = unix_ms();
     book.epoch = start_ms.max(book.epoch.saturating_add(1)).min(EPOCH_MAX);
     let (socket, listen) = listen(settings, picks_port(&sources, &loaded))?;
@@ -426,16 +430,9 @@ fn identity(settings: &Settings, state: Option<&StateDir>) -> Result<Identity, C
     } else {
         Identity::generate()
     };
-    let made = made.map_err(|error| {
+    made.map_err(|error| {
         CliError::new(Exit::Usage, "cannot load the key of this node", chain(&error), "")
-    })?;
-    if made.dates().is_some_and(|dates| !dates.contains(unix_ms() / 1000)) {
-        log::warn!(
-            "this node's certificate is not valid at the current time: nodes of version 0.1 refuse it, later \
-             versions check only the key"
-        );
-    }
-    Ok(made)
+    })
 }
 
 /// Says where the settings come from, because a mistyped profile starts an open node.

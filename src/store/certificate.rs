@@ -34,28 +34,6 @@ pub enum BadCertificate {
     NotSelfSigned,
 }
 
-/// The validity period of a certificate, in Unix seconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Validity {
-    /// The first valid second.
-    pub from_s: i64,
-    /// The last valid second.
-    pub to_s: i64,
-}
-
-impl Validity {
-    pub fn contains(&self, unix_s: u64) -> bool {
-        (self.from_s..=self.to_s).contains(&i64::try_from(unix_s).unwrap_or(i64::MAX))
-    }
-}
-
-/// The validity period of a certificate (DER), if it can be parsed.
-pub fn validity_of(der: &[u8]) -> Option<Validity> {
-    let (_, cert) = X509Certificate::from_der(der).ok()?;
-    let validity = cert.validity();
-    Some(Validity { from_s: validity.not_before.timestamp(), to_s: validity.not_after.timestamp() })
-}
-
 /// Checks a certificate (DER) and returns its Ed25519 public key. The TLS handshake proves that the peer has the
 /// private key.
 pub fn key_of(der: &[u8]) -> Result<[u8; 32], BadCertificate> {
@@ -123,13 +101,7 @@ mod tests {
         (params.not_before, params.not_after) =
             (date_time_ymd(2020, 1, 1), date_time_ymd(2021, 1, 1));
         let der = params.self_signed(&key).unwrap().der().to_vec();
-        let (from_s, to_s) = (1_577_836_800, 1_609_459_200);
         assert!(key_of(&der).is_ok());
-        let dates = validity_of(&der).unwrap();
-        assert!(dates.contains(from_s) && dates.contains(to_s));
-        assert!(
-            !dates.contains(from_s - 1) && !dates.contains(to_s + 1) && !dates.contains(u64::MAX)
-        );
     }
 
     #[test]

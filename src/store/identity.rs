@@ -15,7 +15,7 @@ use rcgen::{
 };
 use zeroize::Zeroizing;
 
-use super::certificate::{self, BadCertificate, Validity};
+use super::certificate::{self, BadCertificate};
 pub use super::key_file::IdentityError;
 use super::key_file::{FileAccess, read_certificate, read_key};
 use super::private_key::{NodeKey, OriginalKey};
@@ -121,11 +121,6 @@ impl Identity {
         &self.certificate
     }
 
-    /// The certificate's validity period. Only nodes of version 0.1 check it.
-    pub fn dates(&self) -> Option<Validity> {
-        certificate::validity_of(&self.certificate)
-    }
-
     /// The private key in PKCS#8 version 1, which all tools can read. Zeroed when dropped.
     pub fn pkcs8(&self) -> Result<Document, IdentityError> {
         self.pair.to_pkcs8v1().map_err(|_| IdentityError::Crypto)
@@ -136,7 +131,7 @@ impl Identity {
             pair.public_key().as_ref().try_into().map_err(|_| IdentityError::Crypto)?;
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, "kith");
-        // Nodes of version 0.1 compare the dates with their clock, which may start in 1970.
+        // Nodes ignore the dates. For other programs, they hold whatever the clock says.
         params.not_before = date_time_ymd(1970, 1, 1);
         let signer = Signer { pair: &pair, key: &key };
         let certificate = params.self_signed(&signer).map_err(|_| IdentityError::Crypto)?;

@@ -1,19 +1,24 @@
 //! The file with the member list, the invitations and the owner key: a header, the postcard
 //! encoding of [`SavedMembers`] and of its absences if there are any, and the SHA-256 of that
 //! encoding.
+//!
+//! A second file of that format repeats the list. A node that had lost its list would let removed
+//! nodes in, and could not learn of their removal from them.
 
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use kith_members::{ListSetting, SavedMembers};
+use kith_os::unless_gone;
 use zeroize::Zeroizing;
 
 use super::checked;
 use super::state_dir::{Durability, StateDir, StateError};
 
 /// The name of the file in the state directory.
-pub const MEMBERS_FILE: &str = "members.bin";
+const MEMBERS_FILE: &str = "members.bin";
+/// Takes the place of a missing [`MEMBERS_FILE`]. It has no key and no invitation.
+const COPY_FILE: &str = "member-list.bin";
 const HEADER: &[u8] = b"kith members 1\n";
 
 /// The file cannot be read. The node must not start without it, because it would let removed nodes in.
@@ -42,7 +47,7 @@ impl MemberStore {
         self.state.is_some()
     }
 
-    /// Reads the file, and applies the setting. A missing file is empty.
+    /// Reads the file, and applies the setting. Without the file and its copy, there is no list.
     pub fn load(&self) -> Result<SavedMembers, Unreadable> {
         read(self.state.as_deref().map(StateDir::path), self.setting)
     }
@@ -50,26 +55,54 @@ impl MemberStore {
     /// Replaces the file and syncs it.
     pub fn save(&self, saved: &SavedMembers) -> Result<(), StateError> {
         let Some(state) = &self.state else { return Ok(()) };
+        self.save_copy(saved)?;
         state.write_atomic(MEMBERS_FILE, &encode(saved), 0o600, Durability::Synced)
     }
+
+    /// Replaces the copy of the list, unless it is up to date.
+    pub fn save_copy(&self, saved: &SavedMembers) -> Result<(), StateError> {
+        let Some(state) = self.state.as_ref().filter(|_| saved.list.is_some()) else {
+            return Ok(());
+        };
+        let copy = encode(&SavedMembers {
+            list: saved.list,
+            configured: saved.configured,
+            retired: saved.retired.clone(),
+            statements: saved.statements.clone(),
+            ..SavedMembers::default()
+        });
+        if std::fs::read(state.path().join(COPY_FILE)).is_ok_and(|old| old == *copy) {
+            return Ok(());
+        }
+        state.write_atomic(COPY_FILE, &copy, 0o600, Durability::Synced)
+    }
+}
+
+/// Whether a state directory has a member list.
+pub fn exists(dir: &Path) -> bool {
+    [MEMBERS_FILE, COPY_FILE].iter().any(|name| dir.join(name).exists())
 }
 
 /// Like [`MemberStore::load`], for a state directory that a running daemon may hold.
 pub fn read(dir: Option<&Path>, setting: ListSetting) -> Result<SavedMembers, Unreadable> {
-    let mut saved = SavedMembers::default();
-    if let Some(dir) = dir.filter(|_| setting != ListSetting::Off) {
-        let path = dir.join(MEMBERS_FILE);
-        let read = match std::fs::read(&path) {
-            Ok(bytes) => decode(&Zeroizing::new(bytes)).map_err(str::to_owned),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(SavedMembers::default()),
-            Err(error) => Err(error.to_string()),
-        };
-        saved = read.map_err(|why| Unreadable { path, why })?;
-    }
+    let stored = match dir.filter(|_| setting != ListSetting::Off) {
+        Some(dir) => [MEMBERS_FILE, COPY_FILE].iter().find_map(|name| read_file(dir.join(name))),
+        None => None,
+    };
+    let saved = stored.transpose()?.unwrap_or_default();
     Ok(match setting {
         ListSetting::List(list) => saved.configured(list),
         ListSetting::Stored | ListSetting::Off => saved,
     })
+}
+
+/// None if the file does not exist.
+fn read_file(path: PathBuf) -> Option<Result<SavedMembers, Unreadable>> {
+    let read = match unless_gone(std::fs::read(&path)).transpose()? {
+        Ok(bytes) => decode(&Zeroizing::new(bytes)).map_err(str::to_owned),
+        Err(error) => Err(error.to_string()),
+    };
+    Some(read.map_err(|why| Unreadable { path, why }))
 }
 
 fn encode(saved: &SavedMembers) -> Zeroizing<Vec<u8>> {
@@ -109,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn absences_keep_their_bytes_behind_the_fields_that_version_0_3_reads() {
+    fn absences_keep_their_bytes_behind_the_fields_of_the_first_format() {
         let absences = [1, 0xe8, 0x07, 100, 120];
         let with = SavedMembers { absences: postcard::from_bytes(&absences).unwrap(), ..saved() };
         let bytes = encode(&with);
@@ -117,6 +150,24 @@ mod tests {
         let body = &bytes[HEADER.len()..bytes.len() - 32];
         assert_eq!(postcard::from_bytes::<SavedMembers>(body), Ok(saved()));
         assert_eq!(body, [&postcard::to_stdvec(&saved()).unwrap()[..], &absences].concat());
+    }
+
+    #[test]
+    fn a_lost_file_leaves_the_list_but_no_key() {
+        let dir = tempfile::tempdir().unwrap();
+        let state = Arc::new(StateDir::open(dir.path().join("state")).unwrap());
+        let store = MemberStore::new(Some(state.clone()), ListSetting::Stored);
+        assert!(!exists(state.path()));
+        store.save(&saved()).unwrap();
+        std::fs::remove_file(state.path().join(MEMBERS_FILE)).unwrap();
+        assert!(exists(state.path()));
+        assert_eq!(store.load().unwrap(), SavedMembers { owner_keys: Vec::new(), ..saved() });
+
+        std::fs::write(state.path().join(COPY_FILE), "damaged").unwrap();
+        assert!(store.load().is_err());
+        store.save(&saved()).unwrap();
+        std::fs::remove_file(state.path().join(MEMBERS_FILE)).unwrap();
+        assert_eq!(store.load().unwrap().list, saved().list);
     }
 
     #[test]

@@ -224,6 +224,25 @@ fn a_removal_needs_confirmation_and_a_damaged_list_stops_the_start() {
 }
 
 #[test]
+fn a_first_device_that_has_lost_its_list_admits_no_removed_device() {
+    let desk = founder();
+    // It is off during its removal, so its own list still has it as a member.
+    let stolen = joined(&desk, "stolen", &[]).kill();
+    desk.tell(&["remove", "stolen", "--yes"]);
+    let file = desk.state.join("members.bin");
+    let home = desk.kill();
+    fs::remove_file(file).unwrap();
+
+    let desk = node("desk").set("network.secret=hush").at(home).start();
+    let stolen = node("stolen").set("network.secret=hush").at(stolen).start();
+    let refused = stolen.ask(&["connect", &desk.addr.to_string()]);
+    assert!(refused.stderr.contains("was removed from the network"), "{refused:?}");
+    assert!(!desk.linked(&stolen.id));
+    joined(&desk, "laptop", &[]);
+    assert_eq!(names(&desk), ["desk", "laptop"]);
+}
+
+#[test]
 #[ignore = "full: slow"]
 fn without_a_list_a_grant_stays_with_its_key_across_restarts() {
     let offer = format!("forward.offer=[\"22=localhost:{} for laptop\"]", service("nas"));

@@ -182,10 +182,7 @@ fn a_certificate_must_be_one_that_peers_accept_for_this_key() {
     let signer = Signer { pair: &ours.pair, key: &ours.key };
     let expired = params.self_signed(&signer).unwrap();
     let taken = with(&section("CERTIFICATE", expired.der())).unwrap();
-    assert!(
-        taken.dates().is_some_and(|dates| !dates.contains(1_800_000_000)),
-        "whatever its dates"
-    );
+    assert_eq!(taken.certificate(), &**expired.der(), "whatever its dates");
 }
 
 #[test]
