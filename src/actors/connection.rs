@@ -1,6 +1,7 @@
 //! A Connection is an actor that runs one session with a peer, from the dial or accept to the end. It is never
 //! restarted. Instead, the PeerRegistry dials again.
 
+mod greeting;
 mod membership;
 mod newcomers;
 
@@ -24,23 +25,24 @@ use kith_members::Event as MembersEvent;
 use kith_mesh::failure_detector::Event as HeartbeatEvent;
 use kith_mesh::link_usage::LinkUsage;
 use kith_mesh::peers::{CloseReason, ConnectionEnd, Event as PeersEvent};
-use kith_mesh::record::{COMPRESSION, Crypto, Record};
+use kith_mesh::record::{Crypto, Record};
 use kith_mesh::token_bucket::TokenBucket;
 use kith_mesh::topology::Event as TopologyEvent;
 use kith_mesh::{ConnId, Core, Time};
 use kith_net::lanes::{Lanes, Link};
-use kith_net::session::{Clock, Incoming, LinkContext, LinkReader, LinkWriter, Origin, Session};
+use kith_net::session::{Clock, Incoming, LinkContext, LinkReader, LinkWriter, Origin};
 use kith_pieces::event::Event as ExchangeEvent;
 use kith_pieces::frame::PieceFrame;
 use kith_streams::frame::StreamTarget;
 use tokio::sync::Notify;
 
+use self::greeting::Candidate;
 pub use self::membership::MemberPorts;
 use super::cores::Cores;
 use super::lifeline::Lifeline;
 use super::messages::{
-    Closed, Confirmed, Handshaken, Hangup, LinkRef, ReplicaCalled, ReplicaCaller, StreamOpened,
-    Tell, Verdict, WholeFrom,
+    CheckAccess, Closed, Confirmed, Handshaken, Hangup, LinkRef, ReplicaCalled, ReplicaCaller,
+    StreamOpened, Tell, Verdict, WholeFrom,
 };
 use super::send::{send_unbounded, try_send};
 
@@ -72,6 +74,8 @@ pub struct Ports {
     /// What all connections share: TLS, network, clock, root digest.
     pub shared: Arc<LinkContext>,
     pub crypto: Arc<dyn Crypto + Send + Sync>,
+    /// PeerRegistry: says whether a peer may be told anything.
+    pub access: Recipient<CheckAccess>,
     /// PeerRegistry: decides whether a connection becomes the link.
     pub handshaken: Recipient<Handshaken>,
     /// PeerRegistry: learns that the other end has kept the link, too.
@@ -95,7 +99,7 @@ pub struct Ports {
     /// If a lane stays full without progress for this long, the link is closed.
     pub stalled: Duration,
     pub lanes: LaneLimits,
-    /// Whether file data is compressed for peers that can read it.
+    /// Whether file data is compressed.
     pub compression: bool,
 }
 
@@ -166,19 +170,15 @@ async fn live(
     let dialled = origin.is_dialled();
     let handshake = async {
         let reaching = membership::Reaching::new(&origin, ports);
-        let mut session = newcomers::greet(origin, &card, ports, &|| reaching.answered()).await?;
-        Box::pin(membership::compare_lists(&mut session, &card, dialled, ports)).await?;
-        if !dialled {
-            session.await_ready(&*ports.crypto).await?;
-        }
-        Ok(session)
+        let session = newcomers::meet(origin, &card, ports, &|| reaching.answered()).await?;
+        Box::pin(greeting::greet(session, &card, dialled, ports)).await
     };
-    let session = tokio::select! {
-        session = tokio::time::timeout(ports.handshake, handshake) => session,
+    let candidate = tokio::select! {
+        candidate = tokio::time::timeout(ports.handshake, handshake) => candidate,
         () = hung_up.notified() => return ConnectionEnd::Ours,
     };
-    match session {
-        Ok(Ok(session)) => linked(conn, dialled, session, ports, lanes).await,
+    match candidate {
+        Ok(Ok(candidate)) => linked(conn, dialled, candidate, ports, lanes).await,
         Ok(Err(how)) => how,
         Err(_) => ConnectionEnd::TimedOut,
     }
@@ -188,15 +188,15 @@ async fn live(
 async fn linked(
     conn: ConnId,
     dialled: bool,
-    mut session: Session,
+    Candidate { mut session, card, denial }: Candidate,
     ports: &Ports,
     lanes: &Arc<Lanes>,
 ) -> ConnectionEnd {
     let link =
         Link { peer: session.peer, conn, lanes: lanes.clone(), requests: Default::default() };
-    let (card, rtt_us, local) = (session.card.clone(), session.rtt_us, session.local);
+    let (rtt_us, local) = (session.rtt_us, session.local);
     let carried = local.is_none();
-    if ports.compression && card.card().is_some_and(|card| card.speaks(COMPRESSION)) {
+    if ports.compression {
         lanes.compressor().enable();
     }
     let asked = Handshaken { card, link: link.clone(), rtt_us, local };
@@ -204,6 +204,12 @@ async fn linked(
         Ok(Verdict::Wait(later)) => later.await.ok(),
         verdict => verdict.ok(),
     };
+    if let Some(why) = denial {
+        // The registry has recorded the refusal. Its verdict is not sent, because one that it gives
+        // under load has the cards of other nodes.
+        session.decline(&[Frame::Bye(ByeFrame { why, cards: List::default() })]).await;
+        return ConnectionEnd::Ours;
+    }
     match verdict {
         Some(Verdict::Keep) => {}
         Some(Verdict::Introduce(frame)) => {
@@ -469,7 +475,7 @@ impl Talk<'_> {
                     }
                 }
                 Incoming::Frame(_) => {
-                    return ConnectionEnd::Broken("it sent a second hello".into());
+                    return ConnectionEnd::Broken("it repeated the handshake".into());
                 }
             }
         }

@@ -214,6 +214,7 @@ impl Mesh {
         Arc::new(connection::Ports {
             shared: self.shared.clone(),
             crypto: self.crypto.clone(),
+            access: to(&self.registry),
             handshaken: to(&self.registry),
             confirmed: to(&self.registry),
             closed: to(&self.registry),

@@ -22,6 +22,7 @@ use kith_mesh::address_book::AddressBook;
 use kith_mesh::peers::{AddressFrame, ConnectionEnd};
 pub use kith_mesh::peers::{Evidence, LinkPhase, PeerRow};
 use kith_mesh::record::Record;
+use kith_mesh::trust::DenialReason;
 use kith_mesh::{ConnId, Core, NodeId};
 use kith_net::lanes::Link;
 use kith_net::session::Origin;
@@ -128,6 +129,11 @@ pub struct Hangup {
     /// The last frame to send.
     pub bye: ByeFrame,
 }
+
+/// To the PeerRegistry, during a handshake: say whether this node deals with a peer.
+#[derive(Message)]
+#[rtype(result = "Result<(), DenialReason>")]
+pub struct CheckAccess(pub NodeId);
 
 /// To the PeerRegistry: the handshake of a connection is done. The answer says whether the connection becomes the link.
 #[derive(Message)]

@@ -16,6 +16,7 @@ use kith_mesh::access::Access;
 use kith_mesh::failure_detector;
 use kith_mesh::peers::{CloseReason, ConnectionEnd, DialError, Effect, Event, Peers};
 use kith_mesh::record::{Direction, Record};
+use kith_mesh::trust::DenialReason;
 use kith_mesh::{ConnId, NodeId};
 use kith_net::cadence::{self, Cadence};
 use kith_net::interfaces;
@@ -30,8 +31,8 @@ use tokio::sync::oneshot;
 use super::core_actor::{CoreActor, Driver};
 use super::cores::Cores;
 use super::messages::{
-    Arrived, AskRouter, CardChanged, CarriedArrived, Close, Closed, Confirmed, Goodbye, Handshaken,
-    LabelsPinned, LinkRef, Open, SaveBook, Verdict,
+    Arrived, AskRouter, CardChanged, CarriedArrived, CheckAccess, Close, Closed, Confirmed,
+    Goodbye, Handshaken, LabelsPinned, LinkRef, Open, SaveBook, Verdict,
 };
 use super::notices::Notices;
 use super::policy;
@@ -472,6 +473,14 @@ impl Handler<CarriedArrived> for PeerRegistry {
         let conn = self.core.name_conn();
         self.arrived.insert(conn, Origin::Carried { stream, dialled: None });
         self.handle_event(Event::CarriedArrived { conn, carrier }, ctx);
+    }
+}
+
+impl Handler<CheckAccess> for PeerRegistry {
+    type Result = Result<(), DenialReason>;
+
+    fn handle(&mut self, CheckAccess(peer): CheckAccess, _: &mut Context<Self>) -> Self::Result {
+        self.core.access().check(&peer)
     }
 }
 

@@ -7,9 +7,7 @@ use kith_folders::event as folders;
 use kith_mail::event as courier;
 use kith_mesh::access::Access;
 use kith_mesh::query::QueryEvent;
-use kith_mesh::record::{
-    COPIES, DELTAS, FOLDERS, HISTORY, MEMBERS, REMOVALS, REPLICAS, Record, SHARING,
-};
+use kith_mesh::record::{COPIES, DELTAS, FOLDERS, HISTORY, REMOVALS, REPLICAS, Record, SHARING};
 use kith_mesh::{NodeId, failure_detector, peers, topology};
 use kith_pieces::event as exchange;
 use kith_streams::forwarder;
@@ -123,11 +121,6 @@ fn folders_link_up(peer: NodeId, card: &Record, relayed: bool) -> Signal {
     })
 }
 
-fn members_link_up(peer: NodeId, card: &Record) -> Signal {
-    let speaks = card.card().is_some_and(|card| card.speaks(MEMBERS));
-    Signal::Members(kith_members::Event::LinkUp { peer, speaks })
-}
-
 /// The events of other cores that an effect of [`kith_members`] causes. The result is empty for an effect that the
 /// caller performs itself.
 pub fn members(effect: kith_members::Effect) -> Vec<Signal> {
@@ -153,7 +146,7 @@ pub fn peers(effect: peers::Effect) -> Vec<Signal> {
         Effect::Up { peer, dir, rtt_us, addr, card, .. } => vec![
             Signal::FailureDetector(failure_detector::Event::LinkUp { peer, dir, rtt_us }),
             Signal::FailureDetector(failure_detector::Event::Cards(vec![card.clone()])),
-            members_link_up(peer, &card),
+            Signal::Members(kith_members::Event::LinkUp { peer }),
             folders_link_up(peer, &card, false),
             Signal::Forwarder(forwarder::Event::LinkUp { peer, card: card.clone(), direct: true }),
             Signal::Topology(topology::Event::LinkUp { peer, dir, rtt_us, addr, card }),
@@ -180,9 +173,9 @@ pub fn peers(effect: peers::Effect) -> Vec<Signal> {
             Signal::FailureDetector(failure_detector::Event::LinkUp { peer, dir, rtt_us: 0 }),
             Signal::FailureDetector(failure_detector::Event::Cards(vec![card.clone()])),
             Signal::Exchange(exchange::Event::LinkUp { peer, rtt_us: 0 }),
-            members_link_up(peer, &card),
+            Signal::Members(kith_members::Event::LinkUp { peer }),
             folders_link_up(peer, &card, true),
-            Signal::Topology(topology::Event::Query(QueryEvent::RelayedUp(card.clone()))),
+            Signal::Topology(topology::Event::Query(QueryEvent::RelayedUp(peer))),
             Signal::Forwarder(forwarder::Event::LinkUp { peer, card, direct: false }),
         ],
         Effect::CarriedDown { peer } => vec![

@@ -47,6 +47,8 @@ pub struct LinkCounters {
     pub frames_out: ByLane,
     /// Frames refused because their lane was full.
     pub frames_refused: ByLane,
+    /// Frames that were skipped, because only a later release knows them.
+    pub frames_unknown: Count,
     /// Records of other nodes that were dropped: they conflicted, exceeded the peer's budget or found no room.
     pub records_dropped: Count,
     /// Counters of the broadcast tree.

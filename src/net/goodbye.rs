@@ -1,23 +1,13 @@
-//! The `Bye` frame that ends a link: sending and reading it.
+//! Reads the `Bye` frame that ends a link.
 
 use std::sync::Arc;
 
-use kith_core::wire::{ByeFrame, Frame, encode};
-use kith_mesh::peers::{CloseReason, ConnectionEnd};
+use kith_core::wire::ByeFrame;
+use kith_mesh::peers::ConnectionEnd;
 use kith_mesh::record::{Crypto, Record, SignedRecord};
-use tokio::io::{AsyncWrite, AsyncWriteExt};
 
 /// Maximum number of cards of a `Bye` that are verified: twice as many as this node dials at once.
 const CARDS_READ: usize = 8;
-
-/// Sends a `Bye` with this reason and closes the stream.
-pub(super) async fn send_bye<W: AsyncWrite + Unpin>(writer: &mut W, why: CloseReason) {
-    if let Ok(bytes) = encode(&Frame::Bye(ByeFrame { why, cards: Default::default() })) {
-        // The connection ends either way.
-        let _ = writer.write_all(&bytes).await;
-        let _ = writer.shutdown().await;
-    }
-}
 
 /// Translates a `Bye` from the peer. Only some of its cards are read, because each costs a signature check. `turn` says
 /// with which card to begin. It differs from node to node, so that nodes refused at the same time dial different

@@ -1,5 +1,7 @@
 //! Reads frames from a stream, and the bytes of blocks straight into their buffers.
 
+use std::sync::Arc;
+
 use kith_core::wire::{
     BlockHeader, Frame, FrameError, GIVE_BYTES, HEADER_BYTES, LENGTH_BYTES, STREAM_BYTES, decode,
     frame_len, is_block, is_stream_data, stream_data_len,
@@ -8,6 +10,7 @@ use kith_mesh::peers::ConnectionEnd;
 use kith_streams::StreamId;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
+use super::counters::LinkCounters;
 use super::session::FLUSH;
 
 /// Size of a read from the TLS stream; larger only while a longer frame is incomplete. Each idle link keeps this much
@@ -38,27 +41,28 @@ pub(super) struct FrameReader<R> {
     filled: usize,
     /// Maximum length of a frame (kind and payload) that is accepted.
     pub(super) max: usize,
+    counters: Arc<LinkCounters>,
 }
 
 impl<R: AsyncRead + Unpin> FrameReader<R> {
-    pub(super) fn new(stream: R, max: usize) -> FrameReader<R> {
-        FrameReader { stream, buffer: Vec::new(), taken: 0, filled: 0, max }
+    pub(super) fn new(stream: R, max: usize, counters: Arc<LinkCounters>) -> FrameReader<R> {
+        FrameReader { stream, buffer: Vec::new(), taken: 0, filled: 0, max, counters }
     }
 
     pub(super) fn stream(&self) -> &R {
         &self.stream
     }
 
-    /// Reads the next frame. Blocks and bytes of streams are errors here.
+    /// Reads the next known frame. Blocks and bytes of streams are errors here.
     pub(super) async fn next(&mut self) -> Result<Frame, ConnectionEnd> {
-        match self.head().await? {
-            Head::Frame { len } => self.frame(len).await,
-            Head::Block { .. } => {
-                Err(ConnectionEnd::Broken("it sent a block that was not requested".into()))
+        loop {
+            let Head::Frame { len } = self.head().await? else {
+                let text = "it sent data before the handshake finished";
+                return Err(ConnectionEnd::Broken(text.into()));
+            };
+            if let Some(frame) = self.frame(len).await? {
+                return Ok(frame);
             }
-            Head::Stream { .. } => Err(ConnectionEnd::Broken(
-                "it sent stream data before the handshake finished".into(),
-            )),
         }
     }
 
@@ -93,13 +97,27 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
     }
 
     /// Reads the frame of `len` bytes (kind and payload) whose header was read. If this is cancelled, the next call of
-    /// [`FrameReader::head`] returns the same header again.
-    pub(super) async fn frame(&mut self, len: usize) -> Result<Frame, ConnectionEnd> {
+    /// [`FrameReader::head`] returns the same header again. None if the frame is unknown.
+    pub(super) async fn frame(&mut self, len: usize) -> Result<Option<Frame>, ConnectionEnd> {
         let end = LENGTH_BYTES + len;
         self.fill(end).await?;
-        let frame = decode(&self.ahead()[LENGTH_BYTES..end]).map_err(broken);
+        let frame = decode(&self.ahead()[LENGTH_BYTES..end]);
         self.consume(end);
-        frame
+        self.unless_unknown(frame)
+    }
+
+    /// Skips and counts a frame that only a later release knows.
+    pub(super) fn unless_unknown(
+        &self,
+        frame: Result<Frame, FrameError>,
+    ) -> Result<Option<Frame>, ConnectionEnd> {
+        match frame {
+            Err(FrameError::Unknown(_)) => {
+                self.counters.frames_unknown.add(1);
+                Ok(None)
+            }
+            frame => frame.map(Some).map_err(broken),
+        }
     }
 
     /// Reads some of the next bytes into `room`: buffered bytes first, else bytes from the stream. Returns how many, at
@@ -191,7 +209,7 @@ mod tests {
     async fn frames_come_out_whole_however_the_bytes_come() {
         for step in [1, 2, 3, 7, 1000] {
             let (mut tx, rx) = tokio::io::duplex(64);
-            let mut reader = FrameReader::new(rx, UNTRUSTED_BYTES_MAX);
+            let mut reader = FrameReader::new(rx, UNTRUSTED_BYTES_MAX, Arc::default());
             let send = async {
                 for chunk in ready_and_ask().chunks(step) {
                     tx.write_all(chunk).await.expect("written");
@@ -206,7 +224,7 @@ mod tests {
     #[tokio::test]
     async fn short_frames_that_were_read_at_once_are_not_moved_for_each_other() {
         let (mut tx, rx) = tokio::io::duplex(READ_BYTES);
-        let mut reader = FrameReader::new(rx, UNTRUSTED_BYTES_MAX);
+        let mut reader = FrameReader::new(rx, UNTRUSTED_BYTES_MAX, Arc::default());
         let ready = encode(&Frame::Ready).expect("encodes");
         let many = READ_BYTES / ready.len();
         tx.write_all(&ready.repeat(many)).await.expect("written");
@@ -226,7 +244,7 @@ mod tests {
     #[tokio::test]
     async fn a_head_that_nobody_waits_for_any_more_is_read_again_from_its_beginning() {
         let (mut tx, rx) = tokio::io::duplex(64);
-        let mut reader = FrameReader::new(rx, UNTRUSTED_BYTES_MAX);
+        let mut reader = FrameReader::new(rx, UNTRUSTED_BYTES_MAX, Arc::default());
         let head = BlockHeader { request: 7, offset: 9 }.head(5);
         for byte in head {
             let early = tokio::time::timeout(std::time::Duration::ZERO, reader.head()).await;
@@ -240,7 +258,7 @@ mod tests {
     #[tokio::test]
     async fn a_frame_over_its_bound_ends_the_stream_before_it_is_read() {
         let (mut tx, rx) = tokio::io::duplex(64);
-        let mut reader = FrameReader::new(rx, UNTRUSTED_BYTES_MAX);
+        let mut reader = FrameReader::new(rx, UNTRUSTED_BYTES_MAX, Arc::default());
         tx.write_all(&[0xff, 0xff, 0xff, 0xff]).await.expect("written");
         assert!(matches!(reader.next().await, Err(ConnectionEnd::Broken(_))));
         assert!(reader.buffer.len() <= 2 * READ_BYTES);

@@ -1,9 +1,10 @@
-//! One connection from start to end: TCP, TLS, hello, frames.
+//! One connection from start to end: TCP, TLS, handshake, frames.
 //!
 //! Everything is bounded: the time of the handshake, the size of frames, the bytes in each lane. Pings are
 //! answered here, so that a busy actor cannot make a live node look dead.
 
 mod dial;
+mod handshake;
 mod link_reader;
 mod link_writer;
 mod membership;
@@ -17,34 +18,33 @@ use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use kith_base::wire::bounded::Text;
-use kith_core::wire::{Frame, Hello, UNTRUSTED_BYTES_MAX, VERSION, encode};
-use kith_members::frame::MemberFrame;
+use kith_core::wire::{Frame, Hello};
+use kith_members::ListId;
+use kith_members::frame::Summary;
+use kith_members::presence::list_of;
 use kith_mesh::failure_detector::Beat;
 use kith_mesh::peers::{CloseReason, ConnectionEnd};
 use kith_mesh::proxy::Proxy;
 use kith_mesh::record::{Crypto, Record};
 use kith_mesh::{NodeId, Time};
 use kith_streams::StreamTarget;
-use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 use self::dial::{Dialled, dial, meet};
+use self::handshake::{Handshake, bye, unexpected};
 pub use self::link_reader::LinkReader;
 pub use self::link_writer::LinkWriter;
 pub use self::membership::{Newcomer, RedeemError, Sponsor, Welcome};
-use self::shared_stream::SharedStream;
 use self::tuning::configure;
 use super::buffers::Buffer;
 use super::cadence::Cadence;
 use super::counted::Counted;
 use super::counters::LinkCounters;
-use super::goodbye::{read_bye, send_bye};
-use super::proof::{Role, proof, proof_fits};
-use super::reader::FrameReader;
+use super::proof::{Credentials, Role};
 use super::replica::Duplex;
 use super::stream::Stream;
 use super::streams::LinkStream;
-use super::tls::{Tls, identity_mismatch};
+use super::tls::{RECOVERY_ALPN, Tls, identity_mismatch};
 use super::transport::Transport;
 
 /// How long a closing link may go on writing its queued frames.
@@ -79,6 +79,12 @@ pub struct LinkContext {
     pub root: AtomicU64,
     /// Counters of all links.
     pub counters: Arc<LinkCounters>,
+}
+
+impl LinkContext {
+    fn credentials(&self, list: Option<ListId>) -> Credentials<'_> {
+        Credentials { network: &self.network, secret: &self.secret, list, joins: false }
+    }
 }
 
 #[derive(Debug)]
@@ -125,17 +131,25 @@ impl Origin {
 /// TLS with byte counters.
 type Encrypted = Stream<Counted<Transport>>;
 
-/// A connection with a proven peer.
+/// A connection with a peer that has proven the network's secret.
 pub struct Session {
     pub peer: NodeId,
-    /// The card that the peer sent.
-    pub card: Record,
+    /// The member list, if both ends use the same one.
+    pub list: Option<ListId>,
     /// First measured round trip in microseconds; 0 if there is none.
     pub rtt_us: u32,
     /// The local address; none if other nodes carry the connection.
     pub local: Option<SocketAddr>,
-    reader: FrameReader<SharedStream>,
-    writer: SharedStream,
+    role: Role,
+    handshake: Handshake,
+}
+
+/// What one end tells the other, if it permits that node.
+#[derive(Clone)]
+pub struct Introduction {
+    pub card: Record,
+    /// What it has of [`Session::list`].
+    pub summary: Option<Summary>,
 }
 
 #[derive(Debug)]
@@ -167,7 +181,7 @@ pub enum Incoming {
     Frame(Frame),
 }
 
-/// Who is at the other end after the handshake.
+/// Who is at the other end after the knocks.
 pub enum Greeted {
     /// A node of this network.
     Peer(Session),
@@ -177,14 +191,13 @@ pub enum Greeted {
     Recovery(Box<dyn Duplex>, [u8; 32]),
 }
 
-/// Establishes a session: TCP, TLS and hello. The caller limits the time.
+/// Establishes a session: TCP, TLS and knocks. The caller limits the time.
 ///
 /// `answered` is called when the other end accepts a dial, before the handshake.
 pub async fn establish(
     shared: &LinkContext,
     origin: Origin,
     card: &Record,
-    crypto: &(dyn Crypto + Send + Sync),
     answered: &(dyn Fn() + Sync),
 ) -> Result<Greeted, ConnectionEnd> {
     let (stream, role, local, rtt_us) = match origin {
@@ -194,8 +207,7 @@ pub async fn establish(
             (stream, Role::Dialler, Some(local), rtt_us)
         }
         Origin::Accepted(socket) => {
-            let tcp =
-                TcpStream::from_std(socket).map_err(|e| ConnectionEnd::Broken(e.to_string()))?;
+            let tcp = TcpStream::from_std(socket).map_err(broken)?;
             let local = configure(&tcp)?;
             let tcp = Counted::new(Transport::Tcp(tcp), shared.counters.clone());
             let tls = Stream::accept(shared.tls.server(), tcp).await;
@@ -218,7 +230,18 @@ pub async fn establish(
             (tls, role, Some(local), 0)
         }
     };
-    exchange_hellos(shared, stream, role, local, rtt_us, card, crypto).await
+    if stream.is_for(RECOVERY_ALPN) {
+        let exporter = stream.exporter().map_err(broken)?;
+        return Ok(Greeted::Recovery(Box::new(stream), exporter));
+    }
+    let list = card.card().and_then(|card| list_of(card)).map(|(list, _)| list);
+    let (handshake, visitor) =
+        Handshake::begin(shared, stream, role, card.id(), shared.credentials(list)).await?;
+    if visitor.joins {
+        return Ok(Greeted::Newcomer(Box::new(Newcomer::listen_to(visitor.id, handshake).await?)));
+    }
+    let list = list.filter(|_| visitor.proven.list);
+    Ok(Greeted::Peer(Session { peer: visitor.id, list, rtt_us, local, role, handshake }))
 }
 
 /// The TLS handshake over a connection without a clear dialler: both ends have dialled, or other nodes carry the
@@ -235,110 +258,70 @@ async fn either_end(
     Ok((tls.map_err(|e| tls_error(&e))?, role))
 }
 
-/// Exchanges hellos over a finished TLS handshake.
-async fn exchange_hellos(
-    shared: &LinkContext,
-    stream: Encrypted,
-    role: Role,
-    local: Option<SocketAddr>,
-    rtt_us: u32,
-    card: &Record,
-    crypto: &(dyn Crypto + Send + Sync),
-) -> Result<Greeted, ConnectionEnd> {
-    let broken = |e: &dyn std::fmt::Display| ConnectionEnd::Broken(e.to_string());
-    let bound = stream.exporter().map_err(|e| broken(&e))?;
-    if stream.is_recovery() {
-        return Ok(Greeted::Recovery(Box::new(stream), bound));
-    }
-    let (peer, key) = stream.peer_id().map_err(|e| broken(&e))?;
-    let secret = (!shared.secret.is_empty()).then_some(&shared.secret);
-    let hello = Hello {
-        version: VERSION,
-        network: shared.network.clone(),
-        proof: secret.map(|s| proof(s, &bound, role, card.id(), peer)),
-        rtt_us,
-        card: (**card.signed()).clone(),
-    };
-    let hello = encode(&Frame::Hello(Box::new(hello))).map_err(|e| broken(&e))?;
-    let reader = SharedStream::new(stream);
-    let mut writer = reader.clone();
-    writer.write_all(&hello).await.map_err(|_| ConnectionEnd::Lost)?;
-    writer.flush().await.map_err(|_| ConnectionEnd::Lost)?;
-    let mut reader = FrameReader::new(reader, UNTRUSTED_BYTES_MAX);
-    let theirs = match reader.next().await? {
-        Frame::Hello(hello) => hello,
-        Frame::Members(MemberFrame::Redeem(request)) => {
-            return Ok(Greeted::Newcomer(Box::new(Newcomer { id: peer, request, reader, writer })));
-        }
-        // The peer has not proven its network yet, so its cards are ignored.
-        Frame::Bye(bye) => return Err(ConnectionEnd::Said(bye.why, Vec::new())),
-        _ => return Err(ConnectionEnd::Broken("it did not begin with a hello".into())),
-    };
-    let fits = |proof: &[u8; 32]| {
-        secret.is_some_and(|s| proof_fits(proof, s, &bound, role, card.id(), peer))
-    };
-    // A node with a secret refuses a node without a secret. Both ends report the refusal, so that both owners see the
-    // reason.
-    let known = match &theirs.proof {
-        Some(proof) => fits(proof),
-        None => secret.is_none(),
-    };
-    if theirs.version != VERSION {
-        let text = format!("it uses protocol version {}, not {VERSION}", theirs.version);
-        return Err(ConnectionEnd::Broken(text));
-    }
-    if theirs.network != shared.network || !known {
-        send_bye(&mut writer, CloseReason::WrongNetwork).await;
-        reader.drain().await;
-        return Err(ConnectionEnd::WrongNetwork);
-    }
-    let card = Arc::new(theirs.card).open(crypto).map_err(|e| broken(&e))?;
-    if card.id() != peer || card.card().is_none_or(|c| c.key != key) {
-        return Err(ConnectionEnd::Broken("its node record belongs to another node".into()));
-    }
-    let rtt_us = if role == Role::Dialler { rtt_us } else { theirs.rtt_us };
-    Ok(Greeted::Peer(Session { peer, card, rtt_us, local, reader, writer }))
-}
-
 impl Session {
+    /// Sends this node's hello, and reads the peer's. An end that does not permit the other sends no
+    /// introduction.
+    pub async fn exchange_hellos(
+        &mut self,
+        ours: Option<&Introduction>,
+        crypto: &(dyn Crypto + Send + Sync),
+    ) -> Result<Option<Introduction>, ConnectionEnd> {
+        let hello = ours.map(|ours| Hello {
+            rtt_us: self.rtt_us,
+            card: Some((**ours.card.signed()).clone()),
+            summary: ours.summary.clone(),
+        });
+        self.handshake.send(&[Frame::Hello(Box::new(hello.unwrap_or_default()))]).await?;
+        let Frame::Hello(theirs) = self.handshake.receive().await? else {
+            return Err(unexpected());
+        };
+        let Some(card) = theirs.card else { return Ok(None) };
+        let card = Arc::new(card).open(crypto).map_err(broken)?;
+        if card.id() != self.peer || card.card().is_none() {
+            return Err(broken("its node record belongs to another node"));
+        }
+        if self.role == Role::Acceptor {
+            self.rtt_us = theirs.rtt_us;
+        }
+        Ok(Some(Introduction { card, summary: theirs.summary }))
+    }
+
+    /// Ends a handshake in which the peer has not introduced itself, and returns the peer's reason.
+    /// `ours` is this node's reason, if it does not permit the peer either.
+    pub async fn await_refusal(mut self, ours: Option<CloseReason>) -> ConnectionEnd {
+        let exchange = async {
+            self.handshake.send(ours.map(bye).as_slice()).await?;
+            self.handshake.receive().await
+        };
+        exchange.await.err().unwrap_or_else(unexpected)
+    }
+
     /// As the dialler, confirms the link.
     pub async fn say_ready(&mut self) -> Result<(), ConnectionEnd> {
-        let ready = encode(&Frame::Ready).map_err(|e| ConnectionEnd::Broken(e.to_string()))?;
-        self.writer.write_all(&ready).await.map_err(|_| ConnectionEnd::Lost)?;
-        self.writer.flush().await.map_err(|_| ConnectionEnd::Lost)
+        self.handshake.send(&[Frame::Ready]).await
     }
 
     /// As the acceptor, waits for the dialler to confirm the link.
-    pub async fn await_ready(
-        &mut self,
-        crypto: &(dyn Crypto + Send + Sync),
-    ) -> Result<(), ConnectionEnd> {
-        match self.reader.next().await? {
+    pub async fn await_ready(&mut self) -> Result<(), ConnectionEnd> {
+        match self.handshake.receive().await? {
             Frame::Ready => Ok(()),
-            Frame::Bye(bye) => {
-                Err(read_bye(bye, crypto, self.local.map_or(0, |at| at.port().into())))
-            }
-            _ => Err(ConnectionEnd::Broken("it sent data before the handshake finished".into())),
+            _ => Err(unexpected()),
         }
     }
 
     /// Refuses the link before it starts. The `last` frames must end with a `Bye`.
-    pub async fn decline(mut self, last: &[Frame]) {
-        if let Ok(frames) = last.iter().map(encode).collect::<Result<Vec<_>, _>>() {
-            let farewell = async {
-                self.writer.write_all(&frames.concat()).await?;
-                self.writer.shutdown().await
-            };
-            // The link is refused even if the peer does not receive the reason.
-            let _ = tokio::time::timeout(FLUSH, farewell).await;
-            self.reader.drain().await;
-        }
+    pub async fn decline(self, last: &[Frame]) {
+        self.handshake.decline(last).await;
     }
 
     /// Splits the session into its reading and writing halves.
     pub fn split(self) -> (LinkReader, LinkWriter) {
-        (LinkReader::new(self.reader), LinkWriter::new(self.writer))
+        (LinkReader::new(self.handshake.reader), LinkWriter::new(self.handshake.writer))
     }
+}
+
+fn broken(why: impl ToString) -> ConnectionEnd {
+    ConnectionEnd::Broken(why.to_string())
 }
 
 fn tls_error(error: &io::Error) -> ConnectionEnd {

@@ -18,7 +18,7 @@ use rustls::{ClientConfig, ServerConfig};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
-use super::tls::{RECOVERY_ALPN, TlsError, exporter, peer_id, server_name};
+use super::tls::{TlsError, exporter, peer_id, server_name};
 
 /// Size of the first read after a pause: enough for heartbeats and gossip.
 const ROOM_MIN: usize = 4 * 1024;
@@ -66,9 +66,9 @@ impl<S> Stream<S> {
         self.tls.get_ref().0.received
     }
 
-    /// Whether the ends have negotiated [`RECOVERY_ALPN`].
-    pub fn is_recovery(&self) -> bool {
-        self.tls.get_ref().1.alpn_protocol() == Some(RECOVERY_ALPN)
+    /// Whether the ends have negotiated this protocol.
+    pub fn is_for(&self, alpn: &[u8]) -> bool {
+        self.tls.get_ref().1.alpn_protocol() == Some(alpn)
     }
 
     /// The id and key of the peer; see [`super::tls::peer_id`].

@@ -28,10 +28,15 @@ use rustls::{
     DistinguishedName, OtherError, ServerConfig, SignatureScheme,
 };
 
-/// The protocol name that both ends must negotiate (ALPN).
-pub const ALPN: &[u8] = b"kith/1";
+/// The protocol name that both ends must negotiate (ALPN). It has the protocol's only version.
+pub const ALPN: &[u8] = b"kith/2";
+/// The protocol of kith 0.6 and older. It is never spoken. The handshake only proves which device
+/// needs an upgrade.
+pub const OUTDATED_ALPN: &[u8] = b"kith/1";
 /// The protocol of a recovery from an encrypted replica. Such a connection never becomes a link.
 pub const RECOVERY_ALPN: &[u8] = b"kith-replica/1";
+/// What a caller may ask for, in the order of preference.
+const ACCEPTED: [&[u8]; 3] = [ALPN, RECOVERY_ALPN, OUTDATED_ALPN];
 /// Exporter label for the proof of the network's secret (RFC 5705).
 const EXPORTER_LABEL: &[u8] = b"EXPORTER-kith-network";
 
@@ -50,7 +55,7 @@ pub enum TlsError {
     #[error(transparent)]
     Certificate(#[from] BadCertificate),
     /// The peer did not negotiate [`ALPN`].
-    #[error("the peer did not negotiate kith/1")]
+    #[error("the peer did not negotiate kith/2")]
     Protocol,
     /// The library could not export keying material.
     #[error("the TLS session has no exporter")]
@@ -87,7 +92,7 @@ impl Tls {
             .dangerous()
             .with_custom_certificate_verifier(anyone.clone())
             .with_client_cert_resolver(ours.clone());
-        client.alpn_protocols = vec![ALPN.to_vec()];
+        client.alpn_protocols = [ALPN, OUTDATED_ALPN].map(Vec::from).into();
         client.resumption = Resumption::disabled();
         client.enable_early_data = false;
         client.enable_sni = false;
@@ -97,7 +102,7 @@ impl Tls {
             .map_err(TlsError::Setup)?
             .with_client_cert_verifier(anyone)
             .with_cert_resolver(ours);
-        server.alpn_protocols = vec![ALPN.to_vec(), RECOVERY_ALPN.to_vec()];
+        server.alpn_protocols = ACCEPTED.map(Vec::from).into();
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
         server.max_early_data_size = 0;
@@ -136,10 +141,10 @@ pub fn server_name() -> ServerName<'static> {
 
 /// The id and Ed25519 key (32 bytes) that the peer has proven, after the handshake.
 ///
-/// Also checks that both ends negotiated [`ALPN`]. On `Err` the connection must be closed.
+/// Also checks that both ends negotiated a protocol. On `Err` the connection must be closed.
 pub fn peer_id(connection: &CommonState) -> Result<(NodeId, [u8; 32]), TlsError> {
     // rustls accepts a peer that negotiates no protocol.
-    if connection.alpn_protocol() != Some(ALPN) {
+    if connection.alpn_protocol().is_none() {
         return Err(TlsError::Protocol);
     }
     let Some([end_entity]) = connection.peer_certificates() else {
@@ -150,7 +155,7 @@ pub fn peer_id(connection: &CommonState) -> Result<(NodeId, [u8; 32]), TlsError>
     Ok((NodeId::of_key(&key), key))
 }
 
-/// 32 bytes that only the two ends of this connection can compute, for [`super::proof::proof`].
+/// 32 bytes that only the two ends of this connection can compute, for [`super::proof::Binding`].
 pub fn exporter<Side>(connection: &ConnectionCommon<Side>) -> Result<[u8; 32], TlsError> {
     connection.export_keying_material([0; 32], EXPORTER_LABEL, None).map_err(TlsError::Exporter)
 }
@@ -196,7 +201,7 @@ struct OwnCertificate(Arc<CertifiedKey>);
 impl ResolvesServerCert for OwnCertificate {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         // Only clients that offer our protocol see our certificate. For others the handshake ends here.
-        hello.alpn()?.any(|name| name == ALPN || name == RECOVERY_ALPN).then(|| self.0.clone())
+        hello.alpn()?.any(|name| ACCEPTED.contains(&name)).then(|| self.0.clone())
     }
 }
 

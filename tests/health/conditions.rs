@@ -321,7 +321,7 @@ fn expired_message(lab: &mut Lab) {
     lab.nas.tell("msg desk again");
 }
 
-/// A card without room for a report looks like that of an older version.
+/// A card has no room for a report.
 fn no_report(lab: &mut Lab) {
     let hosts =
         ["a", "b"].map(|letter| format!("{}invalid:8100", (letter.repeat(56) + ".").repeat(4)));

@@ -8,11 +8,12 @@ use std::time::Duration;
 
 use aws_lc_rs::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use kith_core::wire::bounded::{List, Text};
-use kith_core::wire::{Frame, Hello, VERSION, decode, encode};
+use kith_core::wire::{Frame, Hello, decode, encode};
 use kith_mesh::gossip::{Gossip, HeartbeatMessage};
 use kith_mesh::record::{Card, Crypto, Record};
 use kith_mesh::{NodeId, Ver};
-use kith_net::tls::{Tls, server_name};
+use kith_net::proof::{Binding, Credentials, Role};
+use kith_net::tls::{Tls, exporter, peer_id, server_name};
 use kith_store::identity::Identity;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -44,6 +45,10 @@ pub fn card(crypto: &dyn Crypto, label: &str, ver: Ver) -> Card {
     }
 }
 
+/// What every node knows under the default settings.
+pub const OPEN: Credentials =
+    Credentials { network: "kith", secret: b"", list: None, joins: false };
+
 pub const VER: Ver = Ver { epoch: 1_700_000_000_000, seq: 1 };
 
 impl Hostile {
@@ -73,14 +78,38 @@ impl Hostile {
         self.greet_and_see().await;
     }
 
-    /// Sends a hello and returns the node's card.
+    /// The frame that proves these credentials on this connection.
+    pub fn knock(&self, credentials: Credentials) -> Frame {
+        let tls = self.stream.get_ref().1;
+        let binding = Binding {
+            exporter: exporter(tls).expect("an exporter"),
+            role: Role::Dialler,
+            me: self.identity.id(),
+            peer: peer_id(tls).expect("a node").0,
+        };
+        Frame::Knock(binding.knock(credentials))
+    }
+
+    /// Connects to an open node up to the hellos.
+    pub async fn knocked(addr: SocketAddr) -> Hostile {
+        let mut hostile = Hostile::tls(addr).await;
+        hostile.exchange_knocks().await;
+        hostile
+    }
+
+    async fn exchange_knocks(&mut self) {
+        self.send(&self.knock(OPEN)).await.expect("taken");
+        assert!(matches!(self.receive().await, Some(Frame::Knock(_))));
+    }
+
+    /// Completes the handshake and returns the node's card.
     pub async fn greet_and_see(&mut self) -> Card {
-        let hello = self.hello();
-        self.send(&Frame::Hello(Box::new(hello))).await.expect("taken");
+        self.exchange_knocks().await;
+        self.send(&Frame::Hello(Box::new(self.hello()))).await.expect("taken");
         let Some(Frame::Hello(theirs)) = self.receive().await else { panic!("it greets") };
         self.send(&Frame::Ready).await.expect("taken");
-        let record = Arc::new(theirs.card).open(&self.identity).expect("its own card");
-        Card::clone(record.card().expect("a card"))
+        let theirs = Arc::new(theirs.card.expect("it permits us"));
+        Card::clone(theirs.open(&self.identity).expect("its own card").card().expect("a card"))
     }
 
     /// Sends `count` frames made by `next`, and gives the node two seconds to read the last ones. Returns the number of
@@ -121,13 +150,7 @@ impl Hostile {
     /// A valid hello.
     pub fn hello(&self) -> Hello {
         let record = Record::sign(card(&self.identity, "", VER).into(), &self.identity);
-        Hello {
-            version: VERSION,
-            network: Text::new("kith").expect("short"),
-            proof: None,
-            rtt_us: 0,
-            card: (**record.signed()).clone(),
-        }
+        Hello { card: Some((**record.signed()).clone()), ..Hello::default() }
     }
 
     pub async fn send(&mut self, frame: &Frame) -> std::io::Result<()> {

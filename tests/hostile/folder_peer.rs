@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
 use kith_core::wire::bounded::{List, Text};
-use kith_core::wire::{BlockHeader, Frame, GIVE_BYTES, Hello, decode, encode, is_block};
+use kith_core::wire::{BlockHeader, Frame, GIVE_BYTES, decode, encode, is_block};
 use kith_folders::delta::Slices;
 use kith_folders::entry::Content;
 use kith_folders::frame::FolderFrame;
@@ -12,13 +12,12 @@ use kith_folders::layout::Part;
 use kith_folders::{FolderId, FolderKey};
 use kith_mesh::NodeId;
 use kith_mesh::gossip::HeartbeatMessage;
-use kith_mesh::record::{CAPABILITIES, COMPRESSION, Card, DELTAS, Record};
 use kith_pieces::BLOCK_BYTES;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use crate::common::{LONG, Node, wait_until};
-use crate::hostile::client::{Hostile, VER, card};
+use crate::hostile::client::Hostile;
 
 /// Makes the bytes with which the peer answers a frame.
 pub type Answer = Box<dyn FnMut(&FolderFrame) -> Vec<u8> + Send>;
@@ -64,19 +63,7 @@ impl FolderPeer {
         let addr = node.addr;
         let life = async move {
             let mut peer = Hostile::tls(addr).await;
-            // This peer reads neither compressed data nor bundles. It may still send them.
-            let words =
-                CAPABILITIES.into_iter().filter(|word| ![COMPRESSION, DELTAS].contains(word));
-            let tags = Text::first_of(&Vec::from_iter(words).join(" "));
-            let card = Card { tags, ..card(&peer.identity, "", VER) };
-            let card = (**Record::sign(card.into(), &peer.identity).signed()).clone();
-            peer.send(&Frame::Hello(Box::new(Hello { card, ..peer.hello() })))
-                .await
-                .expect("taken");
-            let Some(Frame::Hello(theirs)) = peer.receive().await else { panic!("it greets") };
-            peer.send(&Frame::Ready).await.expect("taken");
-            let theirs = Arc::new(theirs.card).open(&peer.identity).expect("its own card");
-            let node = NodeId::of_key(&theirs.card().expect("a card").key);
+            let node = peer.greet_and_see().await.id();
             tell.send((peer.identity.id(), node)).expect("somebody waits");
             converse(peer, queued, answer, &record).await;
         };

@@ -7,7 +7,7 @@ use kith_mesh::gossip::{Gossip, HeartbeatMessage};
 use kith_mesh::record::{Record, RecordBody};
 use tokio::io::AsyncWriteExt;
 
-use crate::common::wait_until;
+use crate::common::{node, wait_until};
 use crate::hostile::client::{Hostile, Key, VER, card};
 use crate::hostile::target::Target;
 
@@ -28,7 +28,6 @@ async fn bytes_that_are_no_hello_end_the_connection() {
         ("length 0", framed(0, &[])),
         ("length 2^32 - 1", framed(u32::MAX, &[1; 5000])),
         ("4,097 bytes", framed(4097, &[1; 4097])),
-        ("an unknown kind", framed(2, &[99, 0])),
         ("an empty hello", framed(1, &[1])),
         ("a hello of zeros", framed(200, &[vec![1], vec![0; 199]].concat())),
         ("a hello of ones", framed(200, &[vec![1], vec![0xff; 199]].concat())),
@@ -36,10 +35,12 @@ async fn bytes_that_are_no_hello_end_the_connection() {
         ("gossip first", gossip.to_vec()),
         ("ready first", ready.to_vec()),
     ] {
-        let mut hostile = Hostile::tls(target.node.addr).await;
-        hostile.raw(&bytes).await.unwrap_or_else(|e| panic!("{what}: {e}"));
-        hostile.closed().await;
-        assert!(!target.node.linked(&hostile.id()), "{what}");
+        let addr = target.node.addr;
+        for mut hostile in [Hostile::tls(addr).await, Hostile::knocked(addr).await] {
+            hostile.raw(&bytes).await.unwrap_or_else(|e| panic!("{what}: {e}"));
+            hostile.closed().await;
+            assert!(!target.node.linked(&hostile.id()), "{what}");
+        }
     }
     // The connection is closed in the middle of a frame.
     let mut hostile = Hostile::tls(target.node.addr).await;
@@ -53,19 +54,21 @@ async fn bytes_that_are_no_hello_end_the_connection() {
 async fn hellos_that_lie_are_refused() {
     let target = Target::start(&[]);
     let other = Key::new();
-    for what in
-        ["version", "network", "somebody else's card", "a forged card", "no card", "no epoch"]
+    for what in ["no knock", "none", "somebody else's card", "a forged card", "no card", "no epoch"]
     {
-        let mut hostile = Hostile::tls(target.node.addr).await;
+        let mut hostile = match what {
+            "no knock" => Hostile::tls(target.node.addr).await,
+            _ => Hostile::knocked(target.node.addr).await,
+        };
         let mut hello = hostile.hello();
         let sign =
-            |record: RecordBody| (**Record::sign(record, &hostile.identity).signed()).clone();
+            |record: RecordBody| Some((**Record::sign(record, &hostile.identity).signed()).clone());
         match what {
-            "version" => hello.version = 999,
-            "network" => hello.network = Text::new("other").expect("short"),
+            "no knock" => {}
+            "none" => hello.card = None,
             "somebody else's card" => {
                 let theirs = Record::sign(card(&other, "bob", VER).into(), &other);
-                hello.card = (**theirs.signed()).clone();
+                hello.card = Some((**theirs.signed()).clone());
             }
             // The card has the key of another node, but is signed with the attacker's key.
             "a forged card" => hello.card = sign(card(&other, "bob", VER).into()),
@@ -97,7 +100,7 @@ async fn hellos_that_lie_are_refused() {
 #[ignore = "full: slow"]
 async fn nothing_may_come_before_ready_and_no_second_hello_after() {
     let target = Target::start(&[]);
-    let mut hostile = Hostile::tls(target.node.addr).await;
+    let mut hostile = Hostile::knocked(target.node.addr).await;
     let hello = Frame::Hello(Box::new(hostile.hello()));
     hostile.send(&hello).await.expect("taken");
     hostile.gossip(Gossip::Want(List::default())).await.expect("taken");
@@ -118,7 +121,7 @@ async fn nothing_may_come_before_ready_and_no_second_hello_after() {
 #[ignore = "full: slow"]
 async fn a_hello_may_come_byte_by_byte() {
     let target = Target::start(&[]);
-    let mut hostile = Hostile::tls(target.node.addr).await;
+    let mut hostile = Hostile::knocked(target.node.addr).await;
     let hello = encode(&Frame::Hello(Box::new(hostile.hello()))).expect("encodes");
     for byte in hello {
         hostile.stream.write_all(&[byte]).await.expect("taken");
@@ -129,4 +132,20 @@ async fn a_hello_may_come_byte_by_byte() {
     wait_until("a link", || target.node.linked(&hostile.id()));
     drop(hostile);
     target.assert_unharmed();
+}
+
+#[tokio::test]
+async fn frames_of_a_later_release_are_skipped_and_counted() {
+    let node = node("target").start();
+    // An unknown kind, and an unknown message of the gossip.
+    let unknown = [framed(3, &[200, 1, 2]), framed(3, &[5, 100, 7])].concat();
+    let mut later = Hostile::tls(node.addr).await;
+    later.raw(&unknown).await.expect("taken");
+    later.greet().await;
+    later.raw(&unknown).await.expect("taken");
+    let ping = HeartbeatMessage::Ping { sent_us: 7, rtt_us: 0, root: 0 };
+    later.send(&Frame::Beat(ping)).await.expect("taken");
+    let is_answer = |frame| matches!(frame, Frame::Beat(HeartbeatMessage::Pong { sent_us: 7, .. }));
+    while !is_answer(later.receive().await.expect("the link stays")) {}
+    assert_eq!(node.metric("kith_link_frames_unknown_total"), 4.0);
 }

@@ -3,8 +3,8 @@
 use std::fs;
 use std::sync::Arc;
 
+use kith_core::wire::Frame;
 use kith_core::wire::bounded::{Blob, List, Text};
-use kith_core::wire::{Frame, Hello};
 use kith_mesh::NodeId;
 use kith_mesh::gossip::{Gossip, HeartbeatMessage};
 use kith_mesh::query::{
@@ -33,10 +33,7 @@ struct Relay {
 impl Relay {
     async fn to(target: &Node) -> Relay {
         let mut link = Hostile::tls(target.addr).await;
-        let card = (**tagged_card(&link.identity, "queries").signed()).clone();
-        link.send(&Frame::Hello(Box::new(Hello { card, ..link.hello() }))).await.unwrap();
-        link.receive().await.unwrap();
-        link.send(&Frame::Ready).await.unwrap();
+        link.greet().await;
         Relay { link, target: target.id.parse().unwrap() }
     }
 

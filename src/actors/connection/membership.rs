@@ -4,12 +4,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use actix::{MailboxError, Recipient};
 use kith_core::wiring::Signal;
-use kith_members::Event;
 use kith_members::frame::{MemberFrame, Summary};
-use kith_members::presence::list_of;
+use kith_members::{Event, ListId};
 use kith_mesh::NodeId;
 use kith_mesh::peers::ConnectionEnd;
-use kith_mesh::record::Record;
 use kith_net::session::{Origin, Session};
 
 use super::Ports;
@@ -70,37 +68,24 @@ fn unexpected() -> ConnectionEnd {
     ConnectionEnd::Broken("it sent an unexpected message about the member list".into())
 }
 
-/// Evens out the lists of both ends, if their cards name the same one. The registry then judges the peer by the newest
-/// statements that either end has.
-pub(super) async fn compare_lists(
+/// Evens out the lists of both ends, so that each judges the other by the newest statements.
+/// `theirs` is none if the peer has kept its summary to itself.
+pub(super) async fn exchange_statements(
     session: &mut Session,
-    own_card: &Record,
+    list: ListId,
+    theirs: Option<Summary>,
     dialled: bool,
     ports: &Ports,
 ) -> Result<(), ConnectionEnd> {
-    let list = |card: &Record| Some(list_of(card.card()?)?.0);
-    if list(own_card).is_none() || list(own_card) != list(&session.card) {
-        return Ok(());
-    }
-    let ours = ports.members.summary.send(SummaryWanted).await.map_err(stopping)?;
-    let ours = ours.ok_or(ConnectionEnd::Ours)?;
-    session.send([MemberFrame::Summary { summary: ours.clone(), reply: false }]).await?;
-    let MemberFrame::Summary { summary: theirs, .. } = session.receive().await? else {
-        return Err(unexpected());
-    };
-    if theirs.list != ours.list {
-        // One end has changed its list since it signed its card.
-        return Ok(());
-    }
+    let theirs = theirs.unwrap_or(Summary::of_nothing(list));
     // The ends take turns, because two large writes at once could block each other.
-    if theirs != ours && dialled {
+    if dialled {
         send_statements(session, theirs, ports).await?;
+        receive_statements(session, ports).await
+    } else {
         receive_statements(session, ports).await?;
-    } else if theirs != ours {
-        receive_statements(session, ports).await?;
-        send_statements(session, theirs, ports).await?;
+        send_statements(session, theirs, ports).await
     }
-    ports.cores.members.send(Tell::new(Event::Compared(session.peer))).await.map_err(stopping)
 }
 
 async fn send_statements(

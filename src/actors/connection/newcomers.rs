@@ -1,5 +1,5 @@
 //! Serves machines that have an invitation, whichever end has dialled. A newcomer that cannot reach any member waits to be
-//! dialled, and answers the hello with its request.
+//! dialled, and answers the knock with its request.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// Establishes a session with a node of this network, and serves a newcomer that is met on the way. The caller limits
 /// the time.
-pub(super) async fn greet(
+pub(super) async fn meet(
     origin: Origin,
     card: &Record,
     ports: &Ports,
@@ -39,7 +39,7 @@ pub(super) async fn greet(
         _ => None,
     };
     // The rare cases are boxed, so that their memory is not reserved in each handshake.
-    match (establish(&ports.shared, origin, card, &*ports.crypto, answered).await, dial) {
+    match (establish(&ports.shared, origin, card, answered).await, dial) {
         (Ok(Greeted::Peer(session)), _) => Ok(session),
         (Ok(Greeted::Recovery(stream, exporter)), _) => {
             let called = ReplicaCalled { caller: ReplicaCaller::Recovery(exporter), stream };
@@ -75,7 +75,7 @@ impl Dial<'_> {
     async fn again(&self, expect: NodeId) -> Result<Greeted, ConnectionEnd> {
         let origin =
             Origin::Dial { addr: self.addr, expect: Some(expect), proxy: self.proxy.clone() };
-        establish(&self.ports.shared, origin, self.card, &*self.ports.crypto, &|| ()).await
+        establish(&self.ports.shared, origin, self.card, &|| ()).await
     }
 
     /// Serves a newcomer, and has the registry dial it from then on, because it cannot dial any member.
@@ -123,7 +123,7 @@ async fn serve(
     let mut answer = decide(&newcomer, patience, ports).await?;
     if answer == [MemberFrame::Valid] {
         newcomer.answer(answer).await?;
-        newcomer.next_request().await?;
+        newcomer = newcomer.next_request().await?;
         answer = decide(&newcomer, patience, ports).await?;
     }
     let result = match answer.last() {

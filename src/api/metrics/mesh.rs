@@ -187,6 +187,8 @@ fn traffic(sheet: &mut MetricSheet, tally: &LinkCounters) {
         (vec![("lane", name.to_owned())], tally.frames_refused.of(lane).now())
     };
     sheet.counters_of(plain("link_frames_refused", about), LANES.map(refused));
+    let about = "Frames that were skipped, because only a later version knows them";
+    sheet.counter(plain("link_frames_unknown", about), tally.frames_unknown.now());
     sheet.counter(bytes("carried", "Bytes relayed for other nodes"), tally.carried_bytes.now());
     let about = "Rejected node records: conflicting, over a peer's budget, or over capacity";
     sheet.counter(plain("records_dropped", about), tally.records_dropped.now());

@@ -250,7 +250,7 @@ async fn however_much_there_is_the_number_of_series_stays() {
     assert_eq!(all["kith_link_rtt_seconds"].samples.len(), mesh::LINKS_MAX);
     assert_eq!(values(&all, "kith_link_rtt_max_seconds")[""], 0.005);
     let many = all.values().map(|f| f.samples.len()).sum::<usize>();
-    assert!(few < 226 && many < few + mesh::LINKS_MAX, "{few} and {many} samples");
+    assert!(few < 227 && many < few + mesh::LINKS_MAX, "{few} and {many} samples");
     assert!(text.len() < 128 * 1024, "{} bytes", text.len());
 }
 

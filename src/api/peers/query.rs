@@ -246,7 +246,6 @@ fn describe(outcome: &QueryOutcome) -> (QueryState, String) {
         },
         QueryOutcome::Refused(why) => (QueryState::Refused, format!("refused: {why}")),
         QueryOutcome::Offline => (QueryState::Offline, "offline".into()),
-        QueryOutcome::TooOld => (QueryState::TooOld, "too old: queries need version 0.4".into()),
         QueryOutcome::Unreachable => {
             (QueryState::Unreachable, "unreachable: the query did not run".into())
         }

@@ -5,7 +5,7 @@ use actix_web::{HttpResponse, web};
 use kith_actors::messages::{ConfigWanted, PeersWanted, StatusWanted, Trace, WhyWanted};
 use kith_health::Kind;
 use kith_mesh::NodeId;
-use kith_mesh::low_power::PowerMode;
+use kith_mesh::peers::Evidence;
 use kith_text::program::KITH;
 use serde::Deserialize;
 #[cfg(test)]
@@ -119,7 +119,7 @@ pub(crate) fn status_of(context: &ApiContext, assessment: &Assessment) -> Status
         counters: registry.counters.iter().copied().map(|(name, n)| (name.into(), n)).collect(),
         router: registry.router.as_ref().map(Router::from),
         nat: registry.nat.into(),
-        low_power: context.view().power_mode(&facts.id) == PowerMode::Low,
+        low_power: context.view().is_low_power(&facts.id),
     }
 }
 
@@ -244,11 +244,15 @@ async fn why(context: web::Data<ApiContext>, named: web::Path<Named>) -> Answer<
     let evidence = ask("registry", &context.services.why, WhyWanted { peer }).await?;
     let view = context.view();
     let node = view.node(&peer);
+    let outdated = node.and_then(|node| {
+        let text = format!("{}; upgrade it", node.outdated_version()?);
+        Some(Evidence { at_ms: node.since_ms, text })
+    });
     answer(Why {
         id: HexId(peer),
         label: view.label(&peer).to_owned(),
         state: node.map_or(crate::shapes::NodeState::Unknown, |n| n.state.into()),
-        evidence: evidence.into_iter().map(Into::into).collect(),
+        evidence: outdated.into_iter().chain(evidence).map(Into::into).collect(),
     })
 }
 

@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 
 use kith_actors::messages::{LinkPhase, PeerRow};
 use kith_mesh::NodeId;
-use kith_mesh::low_power::PowerMode;
 use kith_mesh::record::Direction;
 use kith_mesh::tags::Tags;
 use kith_mesh::view::{NodeView, View};
@@ -152,7 +151,7 @@ impl Peer {
             problem: row.problem.clone(),
             over: row.carriers.iter().copied().map(HexId).collect(),
             indirect: row.indirect.clone(),
-            low_power: node.is_some_and(|node| PowerMode::of(&node.card) == PowerMode::Low),
+            low_power: node.is_some_and(|node| node.card.is_low_power()),
             hosts: row.hosts.clone(),
             listens: node.map_or(Vec::new(), |node| node.card.addrs.to_vec()),
             refused: row.refused,
@@ -176,7 +175,7 @@ impl Peer {
             problem: None,
             over: Vec::new(),
             indirect: None,
-            low_power: PowerMode::of(&node.card) == PowerMode::Low,
+            low_power: node.card.is_low_power(),
             hosts: node.card.hosts().map(str::to_owned).collect(),
             listens: node.card.addrs.to_vec(),
             refused: false,

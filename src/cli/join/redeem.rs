@@ -13,7 +13,7 @@ use kith_members::invitation::MemberInvitation;
 use kith_members::statement::Name;
 use kith_members::{HOLD_MAX, Standing};
 use kith_mesh::invitation::DialAddress;
-use kith_mesh::peers::ConnectionEnd;
+use kith_mesh::peers::{ConnectionEnd, NEEDS_UPGRADE};
 use kith_mesh::proxy::Proxy;
 use kith_net::cadence::Cadence;
 use kith_net::names::look_up;
@@ -348,9 +348,7 @@ fn interrupted(why: &str) -> Failure {
 pub fn describe(error: &RedeemError) -> String {
     match error {
         RedeemError::Rejected(rejection) => rejection.to_string(),
-        RedeemError::TooOld => {
-            "it needs kith 0.4 or later to admit a device that it has dialled".into()
-        }
+        RedeemError::Failed(ConnectionEnd::Outdated { .. }) => NEEDS_UPGRADE.into(),
         RedeemError::Failed(ConnectionEnd::Refused) => "kith is not running there".into(),
         RedeemError::Failed(ConnectionEnd::TimedOut) => "no answer in time".into(),
         RedeemError::Failed(ConnectionEnd::Broken(why)) => escape(why),

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use kith_api::op;
+use kith_mesh::peers::ConnectionEnd;
 use kith_net::interfaces::{dialable, is_public};
 use kith_net::listening::bind;
 use kith_net::session::RedeemError;
@@ -118,11 +119,11 @@ impl Waiting {
                         return Err(attempt.rejected(rejection));
                     }
                     // Anybody may connect to an open port.
-                    Err(RedeemError::Failed(_)) => {}
+                    Err(RedeemError::Failed(end)) if !matches!(end, ConnectionEnd::Outdated { .. }) => {}
                     Err(error) => {
                         let why = describe(&error);
                         if noted.insert(why.clone()) {
-                            print_note(&format!("a member has connected, but {why}; still waiting"));
+                            print_note(&format!("a device has connected, but {why}; still waiting"));
                         }
                     }
                 },

@@ -11,6 +11,7 @@ mod restart;
 mod runner;
 mod system;
 mod up;
+mod upgrade;
 
 use kith_api::op;
 use kith_os::inspect::SystemdUnit;

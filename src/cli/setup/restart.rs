@@ -7,7 +7,7 @@ use kith_store::log_file::{LogFile, Streams};
 
 use super::runner::Runner;
 use super::up::{start, warn_if_open};
-use super::{existing_node, preflight, profile, system};
+use super::{existing_node, preflight, profile, system, upgrade};
 use crate::cli::args::{Flags, RelaunchArgs, UpArgs};
 use crate::cli::daemon;
 use crate::cli::error::{CliError, Exit};
@@ -40,6 +40,7 @@ pub fn restart(flags: &Flags, dry_run: bool) -> Result<(), CliError> {
         return Err(CliError::new(Exit::Failed, "cannot restart", why, "restart the container"));
     }
     preflight::check(&node)?;
+    upgrade::announce(&node);
     if dry_run {
         return print(rehearse(&node)?);
     }

@@ -9,7 +9,7 @@ use kith_text::escape;
 use kith_text::program::KITH;
 
 use super::runner::{Runner, unit_command};
-use super::{preflight, profile, system};
+use super::{preflight, profile, system, upgrade};
 use crate::cli::args::{Flags, RunFlags, UpArgs};
 use crate::cli::client::{Client, poll};
 use crate::cli::error::{CliError, Exit};
@@ -58,6 +58,7 @@ fn prepare(node: OwnNode, creates_network: bool, args: &UpArgs) -> Result<OwnNod
 
 pub fn start(node: OwnNode, invitation: Option<&Line>, args: &UpArgs) -> Result<(), CliError> {
     let node = prepare(node, invitation.is_none(), args)?;
+    upgrade::announce(&node);
     let is_running = || daemon::answering(&node.flags).is_some();
     let own_unit = Runner::of(&node).ok().and_then(|runner| runner.foreign_unit());
     let run = || match (&node.environment, &own_unit) {

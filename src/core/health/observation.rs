@@ -209,12 +209,13 @@ fn reported(node: &NodeView, problem: &Reported, facts: &Facts) -> Option<Findin
 }
 
 fn version_note(node: &NodeView, report: Option<&HealthReport>) -> Option<Finding> {
-    let text = match report {
-        Some(HealthReport { version, .. }) if *version < Version::current() => {
+    let text = match (node.outdated_version(), report) {
+        (Some(text), _) => text,
+        (_, Some(HealthReport { version, .. })) if *version < Version::current() => {
             format!("it runs an older version of kith, {version}")
         }
-        None if node.state.is_online() => {
-            "its health is unknown: it sends no report, like an older version of kith".into()
+        (_, None) if node.state.is_online() => {
+            "its health is unknown, because its record has no report".into()
         }
         _ => return None,
     };

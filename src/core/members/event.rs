@@ -21,8 +21,6 @@ pub enum Event {
     /// A link is up, direct or relayed.
     LinkUp {
         peer: NodeId,
-        /// Whether it understands [`MemberFrame`].
-        speaks: bool,
     },
     /// There is no link to the peer any more.
     LinkDown {

@@ -1,5 +1,4 @@
-//! Messages about the member list. They go only to nodes whose card says
-//! [`MEMBERS`](kith_mesh::record::MEMBERS).
+//! Messages about the member list.
 
 use kith_base::wire::bounded::{List, Text};
 use kith_mesh::NodeId;
@@ -21,6 +20,11 @@ pub struct Summary {
 }
 
 impl Summary {
+    /// Differs from every list in every bucket.
+    pub fn of_nothing(list: ListId) -> Summary {
+        Summary { list, buckets: List::default() }
+    }
+
     /// One hash of the whole list. A node's card shows it.
     pub fn digest(&self) -> u64 {
         u64::from_be_bytes(hash(&[self.buckets.as_flattened()]))
@@ -76,8 +80,7 @@ pub enum Rejection {
     /// The node that answered has banned the newcomer.
     #[error("this device is banned there")]
     Banned,
-    /// The invitation gives a name or a place to a new key, and the newcomer's key is a member. Members pass this on only
-    /// if their card says [`INVITATIONS`](kith_mesh::record::INVITATIONS).
+    /// The invitation gives a name or a place to a new key, and the newcomer's key is a member.
     #[error("the invitation is for a new device, but this one has the key of a member")]
     Member,
 }

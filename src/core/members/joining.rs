@@ -6,7 +6,6 @@
 use std::time::Duration;
 
 use kith_mesh::access::AccessHold;
-use kith_mesh::record::INVITATIONS;
 use kith_mesh::{NodeId, Time};
 
 use super::frame::{MemberFrame, Redemption, Rejection};
@@ -75,7 +74,8 @@ impl Members {
         request: &Redemption,
     ) -> Option<Result<(), Rejection>> {
         let inviter = &request.inviter;
-        let can_ask = self.is_admin(inviter) && (*inviter == self.me || self.speaks(inviter));
+        let can_ask =
+            self.is_admin(inviter) && (*inviter == self.me || self.links.contains(inviter));
         if self.list().ok().is_none_or(|list| list.id() != request.list) {
             Some(Err(Rejection::OtherList))
         } else if self.is_removed(newcomer) {
@@ -113,7 +113,7 @@ impl Members {
         if self.relays.len() >= RELAYS_MAX {
             return self.reply(reply, Err(Rejection::Busy), out);
         }
-        if !self.links.contains_key(&request.inviter) {
+        if !self.links.contains(&request.inviter) {
             out.push(Effect::NeedLink(request.inviter));
         }
         self.relays
@@ -124,7 +124,7 @@ impl Members {
     pub(super) fn pass_on_redemptions(&mut self, out: &mut Vec<Effect>) {
         for (number, relay) in self.relays.iter_mut().filter(|(_, relay)| !relay.sent) {
             let peer = relay.request.inviter;
-            if self.links.get(&peer) == Some(&true) {
+            if self.links.contains(&peer) {
                 relay.sent = true;
                 let frame = MemberFrame::Relayed {
                     number: *number,
@@ -287,19 +287,13 @@ impl Members {
     pub(super) fn reply(&self, reply: Reply, result: Result<(), Rejection>, out: &mut Vec<Effect>) {
         match reply {
             Reply::Relay { peer, number } => {
-                let is_current =
-                    self.graph.node(&peer).is_some_and(|node| node.card.speaks(INVITATIONS));
-                let result = result.map_err(|rejection| match rejection {
-                    Rejection::Member if !is_current => Rejection::Unknown,
-                    rejection => rejection,
-                });
                 out.push(Effect::Send { peer, frame: MemberFrame::Decided { number, result } })
             }
             Reply::Direct { job, newcomer, commit } => {
                 // The secret goes only to a key that is on this node's own list, whatever the inviter says.
                 let result = result.and_then(|()| match &self.list {
                     _ if !commit => Ok(None),
-                    Some(list) if self.is_member(&newcomer) => Ok(Some(list.about(&[newcomer]))),
+                    Some(list) if self.is_member(&newcomer) => Ok(Some(list.about(&newcomer))),
                     _ => Err(Rejection::Busy),
                 });
                 out.push(Effect::Redeemed { job, result });

@@ -99,8 +99,8 @@ pub struct Members {
     away: Away,
     absences: Absences,
     contacts: BTreeMap<NodeId, Contact>,
-    /// The linked peers, and whether each understands [`MemberFrame`].
-    links: BTreeMap<NodeId, bool>,
+    /// The linked peers.
+    links: BTreeSet<NodeId>,
     /// When this node will count as isolated, while it has no link.
     isolated_at: Option<Time>,
     /// Whether the machine has slept since the last turn.
@@ -140,7 +140,7 @@ impl Members {
             away: Away::since(saved.contacts.values().map(|c| c.seen_ms).max().unwrap_or(0)),
             absences: saved.absences,
             contacts: saved.contacts,
-            links: BTreeMap::new(),
+            links: BTreeSet::new(),
             isolated_at: None,
             slept: false,
             graph: Arc::new(View::nothing()),
@@ -213,8 +213,7 @@ impl Members {
         if !self.confirmation.start(self.now) {
             return;
         }
-        let unlinked =
-            self.confirmation.witnesses().iter().filter(|id| !self.links.contains_key(id));
+        let unlinked = self.confirmation.witnesses().iter().filter(|id| !self.links.contains(id));
         let mut sought: Vec<NodeId> = unlinked.copied().collect();
         sought.sort_by_key(|id| {
             std::cmp::Reverse((self.is_admin(id), self.contacts.get(id).map(|c| c.seen_ms)))
@@ -320,8 +319,8 @@ impl Members {
 
     fn route(&mut self, event: Event, out: &mut Vec<Effect>) {
         match event {
-            Event::LinkUp { peer, speaks } => {
-                self.links.insert(peer, speaks);
+            Event::LinkUp { peer } => {
+                self.links.insert(peer);
                 self.isolated_at = None;
                 self.confirmation.contact(self.now);
                 self.away.end(self.now_ms());
@@ -385,7 +384,7 @@ impl Members {
         let isolated = self.isolated_at.take_if(|at| *at <= now).is_some();
         if (std::mem::take(&mut self.slept) || isolated) && self.list.is_some() {
             self.await_confirmation();
-            for peer in self.links.keys().copied().collect::<Vec<_>>() {
+            for peer in self.links.clone() {
                 self.seek_witnesses(out);
                 self.offer_summary(peer, out);
             }

@@ -156,9 +156,19 @@ impl MemberList {
         self.select(|id, _| self.summary.buckets.get(bucket(id)) != theirs.buckets.get(bucket(id)))
     }
 
-    /// The charter and the statements about these nodes. They prove whether the nodes are members.
-    pub fn about(&self, nodes: &[NodeId]) -> Vec<Signed> {
-        self.select(|_, entry| entry.subject().is_none_or(|id| nodes.contains(&id)))
+    /// The charter and the statements about a node. They prove whether the node is a member.
+    pub fn about(&self, node: &NodeId) -> Vec<Signed> {
+        self.select(|_, entry| entry.subject().is_none_or(|id| id == *node))
+    }
+
+    /// The removal of a node, and the charter by which it counts. Nothing if there is no removal.
+    pub fn removal_of(&self, node: &NodeId) -> Vec<Signed> {
+        let removes =
+            |entry: &Entry| matches!(entry.statement, Statement::Remove { id, .. } if id == *node);
+        if !self.entries().any(|(_, entry)| removes(entry)) {
+            return Vec::new();
+        }
+        self.select(|_, entry| entry.subject().is_none() || removes(entry))
     }
 
     /// Adds statements, each with the time at which it was first seen. Forged, foreign and unauthorised ones change

@@ -2,8 +2,7 @@
 //! or whose clock goes back, learns from them what it has forgotten.
 //!
 //! A mark is a [`Statement::Folder`] with serial 0 that allows everything in a folder that does not exist: its id is a
-//! hash of the invitation's secret. So members of version 0.3 store marks and pass them on, and their lists stay equal to
-//! ours.
+//! hash of the invitation's secret. Stored lists have their marks in this form.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,7 +2,7 @@
 //! show who has stored a change.
 
 use kith_base::wire::bounded::Text;
-use kith_mesh::record::{Card, LIST_TAG, MEMBERS, STREAMS};
+use kith_mesh::record::{Card, LIST_TAG, VERSION_TAG};
 use serde::{Deserialize, Serialize};
 
 use super::list::MemberList;
@@ -13,7 +13,7 @@ pub enum Enforcement {
     Enforcing,
     /// Its owner has not accepted the list.
     NotAccepted,
-    /// Its version has no member lists.
+    /// Its version had no member lists. Only stored contacts say so.
     Unsupported,
 }
 
@@ -39,15 +39,13 @@ impl Contact {
     }
 
     pub(super) fn of(card: &Card, list: ListId, seen_ms: u64) -> Contact {
-        let released = if card.speaks(STREAMS) { "0.2.0" } else { "0.1.0" };
         let enforcement = match list_of(card) {
             Some((theirs, _)) if theirs == list => Enforcement::Enforcing,
-            _ if card.speaks(MEMBERS) => Enforcement::NotAccepted,
-            _ => Enforcement::Unsupported,
+            _ => Enforcement::NotAccepted,
         };
         Contact {
             seen_ms,
-            version: Text::first_of(card.tag("v").filter(|v| !v.is_empty()).unwrap_or(released)),
+            version: Text::first_of(card.tag(VERSION_TAG).unwrap_or_default()),
             enforcement,
         }
     }
@@ -62,5 +60,9 @@ pub fn list_of(card: &Card) -> Option<(ListId, u64)> {
 /// The tags for this node's card.
 pub(super) fn tags(list: Option<&MemberList>) -> Text<1024> {
     let list = list.map(|list| format!(" {LIST_TAG}={}.{:x}", list.id(), list.summary().digest()));
-    Text::first_of(&format!("v={}{}", env!("CARGO_PKG_VERSION"), list.unwrap_or_default()))
+    Text::first_of(&format!(
+        "{VERSION_TAG}={}{}",
+        env!("CARGO_PKG_VERSION"),
+        list.unwrap_or_default()
+    ))
 }

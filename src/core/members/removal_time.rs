@@ -1,7 +1,7 @@
 //! When a node was removed.
 //!
-//! Older versions drop statements of an unknown kind, and then never agree on the list. So the time travels as a
-//! [`Statement::Folder`] that they pass on and that restricts nothing: its folder id is [`MARK`] and the time.
+//! Stored lists have the time as a [`Statement::Folder`] that restricts nothing:
+//! its folder id is [`MARK`] and the time.
 
 use std::collections::{BTreeMap, BTreeSet};
 

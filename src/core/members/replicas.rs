@@ -1,7 +1,7 @@
 //! Which devices are encrypted replicas, and of which folders.
 //!
-//! A replica is excluded from its folder with the highest serial, so no version can give it a role again. Its three public keys
-//! travel as [`Statement::Folder`]s that older versions pass on and that restrict nothing: a tag stands in place of the
+//! A replica is excluded from its folder with the highest serial, so no statement can give it a role again. Its three public keys
+//! are stored as [`Statement::Folder`]s that restrict nothing: a tag stands in place of the
 //! folder, and the key in place of the node.
 
 use std::cmp::Reverse;
@@ -182,7 +182,7 @@ impl MemberList {
 }
 
 impl Members {
-    /// Excludes a replacement by its own id, because an admin of version 0.3 can lift what it only inherits.
+    /// Excludes a replacement by its own id, because a statement can lift what it only inherits.
     pub(super) fn inherited_exclusions(
         &self,
         old: NodeId,

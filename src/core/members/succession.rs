@@ -48,8 +48,7 @@ pub struct Succession {
     pub key: Option<OwnerKey>,
 }
 
-/// Says that a node was an admin until its removal, if the owner key signs it. Older versions pass
-/// this on.
+/// Says that a node was an admin until its removal, if the owner key signs it.
 pub(super) fn former_admin(id: NodeId) -> Statement {
     Statement::Folder { folder: FORMER_ADMIN, id, serial: 1, role: FolderRole::Write }
 }

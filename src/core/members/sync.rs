@@ -64,29 +64,22 @@ impl Members {
         self.list.as_ref().map(MemberList::summary)
     }
 
-    /// The statements to send to a node with this summary. A node that is not a member learns only whether it and this
-    /// node are members.
+    /// The statements to send to a node with this summary. A node that is not a member learns only of
+    /// its removal.
     pub fn statements_for(&self, peer: NodeId, theirs: &Summary) -> Vec<MemberFrame> {
         let Some(list) = self.list.as_ref().filter(|list| list.id() == theirs.list) else {
             return Vec::new();
         };
-        let statements = if self.is_member(&peer) {
-            list.missing_from(theirs)
-        } else {
-            list.about(&[self.me, peer])
-        };
+        let statements =
+            if self.is_member(&peer) { list.missing_from(theirs) } else { list.removal_of(&peer) };
         MemberFrame::pack(list.id(), statements)
-    }
-
-    pub(super) fn speaks(&self, peer: &NodeId) -> bool {
-        self.links.get(peer) == Some(&true)
     }
 
     /// Starts a comparison with a linked peer.
     pub(super) fn offer_summary(&self, peer: NodeId, out: &mut Vec<Effect>) {
         let lists =
             self.list.iter().chain(self.candidate.as_ref().map(|candidate| &candidate.list));
-        for list in lists.filter(|_| self.speaks(&peer)) {
+        for list in lists {
             let frame = MemberFrame::Summary { summary: list.summary().clone(), reply: false };
             out.push(Effect::Send { peer, frame });
         }
@@ -147,13 +140,11 @@ impl Members {
     ) {
         let Some(list) = &self.list else { return };
         let news = MemberFrame::pack(list.id(), list.select(|id, _| added.contains(id)));
-        for peer in
-            self.links.keys().copied().filter(|peer| self.speaks(peer) && Some(*peer) != from)
-        {
+        for peer in self.links.iter().copied().filter(|peer| Some(*peer) != from) {
             let frames = if self.is_member(&peer) {
                 news.clone()
             } else {
-                MemberFrame::pack(list.id(), list.about(&[peer]))
+                MemberFrame::pack(list.id(), list.removal_of(&peer))
             };
             out.extend(frames.into_iter().map(|frame| Effect::Send { peer, frame }));
         }
@@ -190,7 +181,7 @@ impl Members {
             return;
         }
         let (linked, apart): (Vec<NodeId>, Vec<NodeId>) =
-            self.repair.differing.iter().partition(|id| self.links.contains_key(id));
+            self.repair.differing.iter().partition(|id| self.links.contains(id));
         linked.into_iter().for_each(|peer| self.offer_summary(peer, out));
         // Each attempt begins with other members, and each node with different ones.
         let first = (usize::from(self.me.0[0]) + self.repair.attempts as usize * SOUGHT_MAX)
@@ -218,12 +209,12 @@ impl Members {
             until: self.now + FETCH_WITHIN,
             retry_at: self.now + REPAIR_AFTER,
         });
-        self.links.keys().for_each(|peer| self.offer_summary(*peer, out));
+        self.links.iter().for_each(|peer| self.offer_summary(*peer, out));
         let holders = self
             .graph
             .alive()
             .filter(|node| list_of(&node.card).is_some_and(|(theirs, _)| theirs == list));
-        let unlinked = holders.map(|node| node.id).filter(|id| !self.links.contains_key(id));
+        let unlinked = holders.map(|node| node.id).filter(|id| !self.links.contains(id));
         out.extend(unlinked.take(SOUGHT_MAX).map(Effect::NeedLink));
         Ok(())
     }
@@ -245,7 +236,7 @@ impl Members {
             self.candidate.as_mut().filter(|candidate| candidate.retry_at <= self.now)
         {
             candidate.retry_at = self.now + REPAIR_AFTER;
-            self.links.keys().for_each(|peer| self.offer_summary(*peer, out));
+            self.links.iter().for_each(|peer| self.offer_summary(*peer, out));
         }
         if let Some(Candidate { list, job, .. }) =
             self.candidate.take_if(|candidate| candidate.until <= self.now)

@@ -20,7 +20,6 @@ pub mod invitation;
 pub mod ip_scope;
 pub mod link_usage;
 mod links;
-pub mod low_power;
 pub mod neighbor_selection;
 pub mod peers;
 pub mod plumtree;

@@ -61,6 +61,8 @@ pub const CAPABILITIES: [&str; 23] = [
     COPIES,
     HOLDS,
 ];
+/// The key of the tag with the node's version of kith.
+pub const VERSION_TAG: &str = "v";
 /// The key of the tag that names a node's member list and its digest.
 pub const LIST_TAG: &str = "list";
 /// The key of the tags that name a host at which the node can be dialled, as `host:port`.
@@ -184,11 +186,23 @@ impl Card {
         *self == resigned && self.ver.epoch == other.ver.epoch && tags(self).eq(tags(other))
     }
 
+    /// Whether the node is in low-power mode. A link saves power if either end is. While a new card is
+    /// on its way the ends may disagree, which only costs heartbeats.
+    pub fn is_low_power(&self) -> bool {
+        self.speaks(LOW_POWER)
+    }
+
     /// Whether the card's tags name this capability.
     pub fn speaks(&self, capability: &str) -> bool {
         // The search is much faster than the split, and settles most calls for a word that is absent.
         self.tags.contains(capability) && self.tags.split(' ').any(|tag| tag == capability)
     }
+}
+
+/// Whether a version of kith, such as `0.6.0`, speaks protocol 1 and so cannot connect to this one.
+pub fn is_outdated(version: &str) -> bool {
+    let minor = version.strip_prefix("0.").and_then(|rest| rest.split('.').next()?.parse().ok());
+    minor.is_some_and(|minor: u32| minor < 7)
 }
 
 fn tag_value<'a>(tag: &'a str, key: &str) -> Option<&'a str> {

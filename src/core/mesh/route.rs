@@ -21,7 +21,7 @@ use super::dial_back::DialBacks;
 use super::gossip::Gossip;
 use super::graph::Graph;
 use super::links::Links;
-use super::record::{CARRIES, Record, STREAMS, SignedCard};
+use super::record::{CARRIES, Record, SignedCard};
 use super::token_bucket::TokenBucket;
 use super::topology::events::Effect;
 use super::{NodeId, Time, shortest_path};
@@ -143,17 +143,15 @@ impl RouteMap<'_> {
     /// The best ways for a stream to the node `to`, each over a different neighbor. A way lists the nodes between us
     /// and `to`.
     pub(super) fn ways_of_streams(&self, to: NodeId) -> Vec<Vec<NodeId>> {
-        let speaks = |id: &NodeId, capability| {
-            self.graph.card(id).and_then(Record::card).is_some_and(|card| card.speaks(capability))
-        };
+        let card = |id: &NodeId| self.graph.card(id).and_then(Record::card);
+        let carries = |id: &NodeId| card(id).is_some_and(|card| card.speaks(CARRIES));
         let mut ways: Vec<Vec<NodeId>> = Vec::new();
-        if !speaks(&to, STREAMS) || to == self.me() {
+        if card(&to).is_none() || to == self.me() {
             return ways;
         }
         while ways.len() < WAYS_MAX {
             let tried = |id: &NodeId| ways.iter().any(|way| way.first() == Some(id));
-            let avoided =
-                |id: NodeId| id != to && id != self.me() && (tried(&id) || !speaks(&id, CARRIES));
+            let avoided = |id: NodeId| id != to && id != self.me() && (tried(&id) || !carries(&id));
             let Some(mut way) = self.path_to(to, avoided) else { break };
             way.pop();
             if way.is_empty() || way.len() >= CARRIERS_MAX {

@@ -1,4 +1,4 @@
-//! The topic of a broadcast. It is part of the text, so that released nodes pass it on and print it legibly.
+//! The topic of a broadcast. It is part of the text, which the author signs.
 
 use super::tags::Keyword;
 

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use kith_base::text::escape;
+
 use kith_base::text::typed::folded;
 use kith_base::wire::bounded::Text;
 
 use super::NodeId;
 use super::access::Access;
-use super::low_power::PowerMode;
-use super::record::Card;
+use super::record::{Card, VERSION_TAG, is_outdated};
 use super::tags::{TagFilter, Tags};
 
 /// A node's state. Each node computes the states of all others from their records; states are not sent.
@@ -56,6 +57,17 @@ pub struct NodeView {
     pub since_ms: u64,
     /// The node's card; empty while the card is unknown. The texts on a card are hostile until they are escaped.
     pub card: Arc<Card>,
+}
+
+impl NodeView {
+    /// Says why the node needs an upgrade, if its last card shows that. Unlike a failed dial, this
+    /// also covers a node that is off, or that only a relay could reach.
+    pub fn outdated_version(&self) -> Option<String> {
+        let version = self.card.tag(VERSION_TAG).filter(|version| is_outdated(version))?;
+        let version = escape(version);
+        Some(format!("it last ran kith {version}, which cannot connect to this version"))
+            .filter(|_| !self.state.is_online())
+    }
 }
 
 /// One link as users see it.
@@ -135,14 +147,14 @@ impl View {
         self.device(id).map_or("", |node| &node.card.label)
     }
 
-    /// What a node's card says about the low-power mode.
-    pub fn power_mode(&self, id: &NodeId) -> PowerMode {
-        self.node(id).map(|node| PowerMode::of(&node.card)).unwrap_or_default()
+    /// Whether a node's card says that it is in low-power mode.
+    pub fn is_low_power(&self, id: &NodeId) -> bool {
+        self.node(id).is_some_and(|node| node.card.is_low_power())
     }
 
     /// Whether a link between the viewer and this peer is a low-power link.
     pub fn saves_power_with(&self, peer: &NodeId) -> bool {
-        self.power_mode(&self.me).saves_power_with(self.power_mode(peer))
+        self.is_low_power(&self.me) || self.is_low_power(peer)
     }
 
     /// The link that `ends.0` dialled to `ends.1`.

@@ -8,7 +8,8 @@ use kith_folders::frame::FolderFrame;
 use serde::{Deserialize, Serialize};
 
 use super::bounded::Blob;
-use super::{Frame, HEADER_BYTES, PAYLOAD_BYTES_MAX};
+use super::frame::{COMPRESSED, FOLDERS, read};
+use super::{Frame, FrameError, HEADER_BYTES, PAYLOAD_BYTES_MAX};
 
 /// Maximum decompressed length of a chunk. The link's reader decompresses it, so it must not take long.
 pub const COMPRESSED_CHUNK_BYTES_MAX: usize = 1 << 20;
@@ -72,14 +73,12 @@ pub fn compress_frame(frame: &Frame, encoded: &[u8]) -> Option<Frame> {
 }
 
 /// Reads the fields of [`CompressedFrame::Folders`].
-pub fn decompress_frame(bytes: u32, data: &[u8]) -> Result<FolderFrame, InvalidCompression> {
+pub fn decompress_frame(bytes: u32, data: &[u8]) -> Result<FolderFrame, FrameError> {
+    let malformed = FrameError::Malformed(COMPRESSED);
     let bytes = usize::try_from(bytes).ok().filter(|bytes| *bytes <= PAYLOAD_BYTES_MAX);
-    let mut payload = vec![0; bytes.ok_or(InvalidCompression)?];
-    decompress(data, &mut payload)?;
-    match postcard::take_from_bytes(&payload) {
-        Ok((frame, [])) => Ok(frame),
-        _ => Err(InvalidCompression),
-    }
+    let mut payload = vec![0; bytes.ok_or(malformed)?];
+    decompress(data, &mut payload).map_err(|InvalidCompression| malformed)?;
+    read(FOLDERS, &payload)
 }
 
 #[cfg(test)]
@@ -123,7 +122,7 @@ mod tests {
             assert!(bomb.len() < PAYLOAD_BYTES_MAX);
             assert_eq!(decompress(&bomb, &mut [0; 4_096]), Err(InvalidCompression));
             for bytes in [0, 4_096, 64 << 20, u32::MAX] {
-                assert_eq!(decompress_frame(bytes, &bomb), Err(InvalidCompression));
+                assert_eq!(decompress_frame(bytes, &bomb), Err(FrameError::Malformed(COMPRESSED)));
             }
         }
     }

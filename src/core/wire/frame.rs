@@ -3,6 +3,9 @@
 //! The length counts kind and payload. It is checked before memory is allocated. The limit is 4 KiB until the peer is
 //! authenticated, and 64 KiB and a few bytes afterwards.
 //!
+//! A frame of an unknown kind, or an unknown message of a known kind, is skipped. So a later
+//! release can add one without a new protocol.
+//!
 //! Three kinds have no postcard payload. Kind 7 is a block of a file: a request (8 bytes, big-endian), an offset (4
 //! bytes, big-endian) and the bytes as they are on the disk, so that they need not be copied. Kind 8 is a mail packet:
 //! a number (4 bytes, big-endian) and an onion of one of two lengths. Kind 11 is bytes of a stream: its number (4
@@ -10,11 +13,11 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kith_base::wire::PAYLOAD_BYTES_MAX;
-use kith_base::wire::bounded::{List, Text};
+use kith_base::wire::bounded::List;
 use kith_folders::frame::FolderFrame;
 use kith_mail::frame::MailFrame;
 use kith_mail::onion::PacketSize;
-use kith_members::frame::MemberFrame;
+use kith_members::frame::{MemberFrame, Summary};
 use kith_mesh::gossip::{Gossip, HeartbeatMessage};
 use kith_mesh::peers::{AddressFrame, CloseReason};
 use kith_mesh::record::SignedRecord;
@@ -22,12 +25,11 @@ use kith_mesh::shouts::ShoutMessage;
 use kith_pieces::BLOCK_BYTES;
 use kith_pieces::frame::PieceFrame;
 use kith_streams::{StreamFrame, StreamId};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::wire::compression::CompressedFrame;
 
-/// Version of the protocol spoken here; the other end must speak the same.
-pub const VERSION: u16 = 1;
 /// Bytes of the length in front of a frame.
 pub const LENGTH_BYTES: usize = 4;
 /// Bytes of length and kind.
@@ -41,17 +43,27 @@ pub const LINK_BYTES_MAX: usize = 1 + GIVE_BYTES + BLOCK_BYTES;
 /// Maximum length of a frame (kind and payload) before the peer is authenticated.
 pub const UNTRUSTED_BYTES_MAX: usize = 4 * 1024;
 
-/// The first message of each end inside TLS.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The first message of each end inside TLS. It proves what the sender knows, and tells nothing to
+/// whoever does not know the same.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Knock {
+    /// Proves the network's name and secret.
+    pub network: [u8; 32],
+    /// Proves the id of the sender's member list, if it has one.
+    pub list: Option<[u8; 32]>,
+    /// Whether the sender wants to use an invitation. It then has to prove only the list.
+    pub joins: bool,
+}
+
+/// Follows the knocks. It is empty if the sender does not permit the receiver.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hello {
-    pub version: u16,
-    pub network: Text<64>,
-    /// HMAC over the TLS exporter, when the network has a secret.
-    pub proof: Option<[u8; 32]>,
     /// Round trip that the dialing end measured while connecting, microseconds; 0 from the accepting end.
     pub rtt_us: u32,
     /// The sender's card; its author must be the node that TLS has authenticated.
-    pub card: SignedRecord,
+    pub card: Option<SignedRecord>,
+    /// What the sender has of the member list, if both ends have proven the same one.
+    pub summary: Option<Summary>,
 }
 
 /// The last message that an end sends before it closes the link.
@@ -65,6 +77,7 @@ pub struct ByeFrame {
 /// All messages on a link, except blocks ([`BlockHeader`]) and bytes of streams ([`stream_data_head`]).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame {
+    Knock(Knock),
     /// Introduces the sender.
     Hello(Box<Hello>),
     /// The dialing end confirms the link. Between its [`Frame::Hello`] and this frame, it may only send [`Frame::Bye`].
@@ -79,16 +92,12 @@ pub enum Frame {
     Packet(OnionPacket),
     /// Messages about stored letters and refused packets.
     Mail(MailFrame),
-    /// Messages about streams. Only for nodes whose card says [`STREAMS`](kith_mesh::record::STREAMS).
     Stream(StreamFrame),
-    /// Messages with which two nodes find a direct way to each other. Only for nodes whose card says
-    /// [`STREAMS`](kith_mesh::record::STREAMS).
+    /// Messages with which two nodes find a direct way to each other.
     Address(AddressFrame),
-    /// Messages about folders. Only for nodes whose card says [`FOLDERS`](kith_mesh::record::FOLDERS).
     Folders(FolderFrame),
-    /// Messages about the member list. Only for nodes whose card says [`MEMBERS`](kith_mesh::record::MEMBERS).
+    /// Messages about the member list.
     Members(MemberFrame),
-    /// Compressed data. Only for nodes whose card says [`COMPRESSION`](kith_mesh::record::COMPRESSION).
     Compressed(CompressedFrame),
 }
 
@@ -188,8 +197,8 @@ pub struct LaneLimits {
     pub bulk: usize,
 }
 
-/// Why bytes are not a frame. The link is then closed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+/// Why bytes are not a frame. The link is then closed, unless the frame is only unknown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// The length is zero, so the frame has no kind.
     #[error("an empty frame")]
@@ -200,8 +209,9 @@ pub enum FrameError {
         len: usize,
         max: usize,
     },
-    #[error("a frame of unknown kind {0}")]
-    UnknownKind(u8),
+    /// The kind is unknown, or the message of that kind. A later release may have sent it.
+    #[error("an unknown frame of kind {0}")]
+    Unknown(u8),
     #[error("a malformed frame of kind {0}")]
     Malformed(u8),
 }
@@ -218,9 +228,10 @@ const MAIL: u8 = 9;
 const STREAM: u8 = 10;
 const STREAM_DATA: u8 = 11;
 const ADDRESS: u8 = 13;
-const FOLDERS: u8 = 12;
+pub(super) const FOLDERS: u8 = 12;
 const MEMBERS: u8 = 14;
-const COMPRESSED: u8 = 15;
+pub(super) const COMPRESSED: u8 = 15;
+const KNOCK: u8 = 16;
 
 /// Bytes of the number in front of a packet, big-endian.
 const NUMBER_BYTES: usize = 4;
@@ -228,7 +239,9 @@ const NUMBER_BYTES: usize = 4;
 impl Frame {
     pub fn lane(&self) -> Lane {
         match self {
-            Frame::Hello(_) | Frame::Ready | Frame::Bye(_) | Frame::Beat(_) => Lane::Urgent,
+            Frame::Knock(_) | Frame::Hello(_) | Frame::Ready | Frame::Bye(_) | Frame::Beat(_) => {
+                Lane::Urgent
+            }
             // Neighbors that compare their records send many records together. In the bulk lane, these records do not
             // delay announcements, which have at most two records. The other messages of a comparison use the same
             // lane, so that they do not overtake the records.
@@ -264,6 +277,7 @@ impl Frame {
 
     fn kind(&self) -> u8 {
         match self {
+            Frame::Knock(_) => KNOCK,
             Frame::Hello(_) => HELLO,
             Frame::Ready => READY,
             Frame::Bye(_) => BYE,
@@ -288,6 +302,7 @@ pub fn encode(frame: &Frame) -> Result<Bytes, FrameError> {
     buffer.put_u8(frame.kind());
     let writer = AppendTo(buffer);
     let written = match frame {
+        Frame::Knock(knock) => postcard::serialize_with_flavor(knock, writer),
         Frame::Hello(hello) => postcard::serialize_with_flavor(hello, writer),
         Frame::Ready => Ok(writer.0),
         Frame::Bye(bye) => postcard::serialize_with_flavor(bye, writer),
@@ -332,6 +347,7 @@ pub fn frame_len(header: [u8; LENGTH_BYTES], max: usize) -> Result<usize, FrameE
 pub fn decode(frame: &[u8]) -> Result<Frame, FrameError> {
     let (kind, payload) = frame.split_first().ok_or(FrameError::Empty)?;
     match *kind {
+        KNOCK => read(*kind, payload).map(Frame::Knock),
         HELLO => read(*kind, payload).map(|hello| Frame::Hello(Box::new(hello))),
         READY if payload.is_empty() => Ok(Frame::Ready),
         READY => Err(FrameError::Malformed(READY)),
@@ -346,23 +362,34 @@ pub fn decode(frame: &[u8]) -> Result<Frame, FrameError> {
         ADDRESS => read(*kind, payload).map(Frame::Address),
         MEMBERS => read(*kind, payload).map(Frame::Members),
         COMPRESSED => read(*kind, payload).map(Frame::Compressed),
-        other => Err(FrameError::UnknownKind(other)),
+        GIVE | STREAM_DATA => Err(FrameError::Malformed(*kind)),
+        other => Err(FrameError::Unknown(other)),
     }
 }
 
 /// Reads a mail packet. Fails unless its length is one of the two of [`PacketSize`].
 fn packet(payload: &[u8]) -> Result<OnionPacket, FrameError> {
     let malformed = FrameError::Malformed(PACKET);
-    let (number, bytes) = payload.split_first_chunk::<NUMBER_BYTES>().ok_or(malformed.clone())?;
+    let (number, bytes) = payload.split_first_chunk::<NUMBER_BYTES>().ok_or(malformed)?;
     PacketSize::of_packet(bytes.len()).ok_or(malformed)?;
     Ok(OnionPacket { number: u32::from_be_bytes(*number), bytes: bytes.to_vec() })
 }
 
-fn read<T: serde::de::DeserializeOwned>(kind: u8, payload: &[u8]) -> Result<T, FrameError> {
+pub(super) fn read<T: DeserializeOwned>(kind: u8, payload: &[u8]) -> Result<T, FrameError> {
     match postcard::take_from_bytes(payload) {
         Ok((value, [])) => Ok(value),
+        _ if is_unknown_message::<T>(payload) => Err(FrameError::Unknown(kind)),
         _ => Err(FrameError::Malformed(kind)),
     }
+}
+
+/// Whether the payload begins with the number of a variant that `T` does not have. Read alone, the
+/// number of a known variant is either a whole message or too short.
+fn is_unknown_message<T: DeserializeOwned>(payload: &[u8]) -> bool {
+    postcard::take_from_bytes::<u32>(payload).is_ok_and(|(_, fields)| {
+        let number = &payload[..payload.len() - fields.len()];
+        matches!(postcard::from_bytes::<T>(number), Err(postcard::Error::SerdeDeCustom))
+    })
 }
 
 /// Lets postcard write after the header.
@@ -392,7 +419,7 @@ mod tests {
     use std::sync::Arc;
 
     use kith_base::wire::FILLING_BYTES;
-    use kith_base::wire::bounded::Blob;
+    use kith_base::wire::bounded::{Blob, Text};
     use kith_folders::entry::{Content, Entry, Kind};
     use kith_folders::layout::Part;
     use kith_folders::{FolderId, Version};
@@ -435,9 +462,9 @@ mod tests {
 
     fn samples() -> Vec<Frame> {
         let (id, ver) = (NodeId([3; 32]), Ver { epoch: 1_800_000_000_000, seq: 9 });
-        let network = Text::new("kith").expect("fits");
         let card = signed(RecordKind::Card);
-        let hello = Hello { version: VERSION, network, proof: Some([1; 32]), rtt_us: 60, card };
+        let hello = Hello { rtt_us: 60, card: Some(card), summary: None };
+        let knock = Knock { network: [1; 32], list: Some([2; 32]), joins: false };
         let versions = RecordVersions { id, card: ver, links: ver };
         let beats = [
             HeartbeatMessage::Ping { sent_us: 1, rtt_us: 2, root: 3 },
@@ -491,7 +518,7 @@ mod tests {
             }),
             Gossip::Route(RoutedMessage::Answer { number: 5, path, arrived: true }),
         ];
-        let mut all = vec![Frame::Hello(Box::new(hello)), Frame::Ready];
+        let mut all = vec![Frame::Knock(knock), Frame::Hello(Box::new(hello)), Frame::Ready];
         all.push(Frame::Bye(ByeFrame {
             why: CloseReason::Full,
             cards: List::first_of([signed(RecordKind::Card)]),
@@ -620,6 +647,21 @@ mod tests {
     }
 
     #[test]
+    fn a_message_of_a_later_release_is_unknown_and_a_damaged_one_is_malformed() {
+        assert_eq!(decode(&[200, 1, 2]), Err(FrameError::Unknown(200)));
+        for kind in [BEAT, GOSSIP, PIECES, MAIL, STREAM, FOLDERS, ADDRESS, MEMBERS, COMPRESSED] {
+            for payload in [&[100][..], &[100, 1, 2, 3], &[0x80, 0x01, 7]] {
+                assert_eq!(decode(&[&[kind], payload].concat()), Err(FrameError::Unknown(kind)));
+            }
+            assert_eq!(decode(&[kind]), Err(FrameError::Malformed(kind)));
+        }
+        // A known message with too many records, and one with a record of an unknown kind.
+        for payload in [&[0, 0xff, 0x7f][..], &[4, 100]] {
+            assert_eq!(decode(&[&[GOSSIP], payload].concat()), Err(FrameError::Malformed(GOSSIP)));
+        }
+    }
+
+    #[test]
     fn lengths_are_checked_before_room_is_made() {
         let max = UNTRUSTED_BYTES_MAX;
         assert_eq!(frame_len([0; 4], max), Err(FrameError::Empty));
@@ -627,7 +669,7 @@ mod tests {
         assert_eq!(frame_len([0, 0, 0x10, 1], max), Err(FrameError::TooLong { len: 4097, max }));
         let len = 0xffff_ffff;
         assert_eq!(frame_len([0xff; 4], max), Err(FrameError::TooLong { len, max }));
-        assert_eq!(decode(&[0, 1]), Err(FrameError::UnknownKind(0)));
+        assert_eq!(decode(&[0, 1]), Err(FrameError::Unknown(0)));
     }
 
     proptest! {

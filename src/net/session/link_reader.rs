@@ -136,7 +136,7 @@ impl LinkReader {
         shared: &LinkContext,
         link: &Link,
     ) -> Result<Option<Incoming>, ConnectionEnd> {
-        let frame = self.reader.frame(len).await?;
+        let Some(frame) = self.reader.frame(len).await? else { return Ok(None) };
         self.accepted = true;
         shared.counters.frames_in.of(frame.lane()).add(1);
         match frame {
@@ -149,8 +149,8 @@ impl LinkReader {
                 Ok(None)
             }
             Frame::Compressed(CompressedFrame::Folders { bytes, data }) => {
-                let frame = decompress_frame(bytes, &data).map_err(broken)?;
-                Ok(Some(Incoming::Frame(Frame::Folders(frame))))
+                let frame = decompress_frame(bytes, &data).map(Frame::Folders);
+                Ok(self.reader.unless_unknown(frame)?.map(Incoming::Frame))
             }
             frame => Ok(Some(Incoming::Frame(frame))),
         }

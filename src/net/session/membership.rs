@@ -2,26 +2,22 @@
 //! a member and a newcomer that redeems an invitation.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 
-use kith_core::wire::{Frame, LINK_BYTES_MAX, encode};
+use kith_core::wire::{Frame, LINK_BYTES_MAX};
 use kith_members::frame::{MemberFrame, Redemption, Rejection};
 use kith_members::list::MemberList;
-use kith_members::presence::list_of;
 use kith_mesh::NodeId;
-use kith_mesh::peers::ConnectionEnd;
+use kith_mesh::peers::{CloseReason, ConnectionEnd};
 use kith_mesh::proxy::Proxy;
-use kith_mesh::record::{Crypto, INVITATIONS, MEMBERS};
-use tokio::io::AsyncWriteExt;
+use kith_mesh::record::Crypto;
 use tokio::net::TcpStream;
 
 use super::dial::dial;
-use super::shared_stream::SharedStream;
+use super::handshake::{Handshake, unexpected};
 use super::tuning::configure;
 use super::{Encrypted, LinkContext, Session, tls_error};
 use crate::counted::Counted;
-use crate::proof::{Role, proof_fits};
-use crate::reader::FrameReader;
+use crate::proof::{Credentials, Role};
 use crate::stream::Stream;
 use crate::transport::Transport;
 
@@ -29,27 +25,17 @@ use crate::transport::Transport;
 const ANSWER_FRAMES_MAX: usize = 16;
 
 async fn send(
-    writer: &mut SharedStream,
+    handshake: &mut Handshake,
     frames: impl IntoIterator<Item = MemberFrame>,
 ) -> Result<(), ConnectionEnd> {
-    for frame in frames {
-        let bytes = encode(&Frame::Members(frame))
-            .map_err(|error| ConnectionEnd::Broken(error.to_string()))?;
-        writer.write_all(&bytes).await.map_err(|_| ConnectionEnd::Lost)?;
-    }
-    writer.flush().await.map_err(|_| ConnectionEnd::Lost)
+    handshake.send(&Vec::from_iter(frames.into_iter().map(Frame::Members))).await
 }
 
-async fn receive(reader: &mut FrameReader<SharedStream>) -> Result<MemberFrame, ConnectionEnd> {
-    match reader.next().await? {
+async fn receive(handshake: &mut Handshake) -> Result<MemberFrame, ConnectionEnd> {
+    match handshake.receive().await? {
         Frame::Members(frame) => Ok(frame),
-        Frame::Bye(bye) => Err(ConnectionEnd::Said(bye.why, Vec::new())),
         _ => Err(unexpected()),
     }
-}
-
-fn unexpected() -> ConnectionEnd {
-    ConnectionEnd::Broken("it sent an unexpected message".into())
 }
 
 impl Session {
@@ -58,14 +44,14 @@ impl Session {
         &mut self,
         frames: impl IntoIterator<Item = MemberFrame>,
     ) -> Result<(), ConnectionEnd> {
-        send(&mut self.writer, frames).await
+        send(&mut self.handshake, frames).await
     }
 
     /// Reads a message before the link starts.
     pub async fn receive(&mut self) -> Result<MemberFrame, ConnectionEnd> {
         // A charter is larger than a hello.
-        self.reader.max = LINK_BYTES_MAX;
-        receive(&mut self.reader).await
+        self.handshake.reader.max = LINK_BYTES_MAX;
+        receive(&mut self.handshake).await
     }
 }
 
@@ -75,28 +61,34 @@ pub struct Newcomer {
     pub id: NodeId,
     /// Its latest request.
     pub request: Redemption,
-    pub(super) reader: FrameReader<SharedStream>,
-    pub(super) writer: SharedStream,
+    handshake: Handshake,
 }
 
 impl Newcomer {
+    /// Waits for a request.
+    pub(super) async fn listen_to(
+        id: NodeId,
+        mut handshake: Handshake,
+    ) -> Result<Newcomer, ConnectionEnd> {
+        match receive(&mut handshake).await? {
+            MemberFrame::Redeem(request) => Ok(Newcomer { id, request, handshake }),
+            _ => Err(unexpected()),
+        }
+    }
+
     /// Answers the latest request.
     pub async fn answer(&mut self, frames: Vec<MemberFrame>) -> Result<(), ConnectionEnd> {
-        send(&mut self.writer, frames).await
+        send(&mut self.handshake, frames).await
     }
 
     /// Waits for another request.
-    pub async fn next_request(&mut self) -> Result<(), ConnectionEnd> {
-        let MemberFrame::Redeem(request) = receive(&mut self.reader).await? else {
-            return Err(unexpected());
-        };
-        self.request = request;
-        Ok(())
+    pub async fn next_request(self) -> Result<Newcomer, ConnectionEnd> {
+        Newcomer::listen_to(self.id, self.handshake).await
     }
 
     /// Waits until the newcomer has read the answer and closed the connection.
     pub async fn finish(mut self) {
-        self.reader.drain().await;
+        self.handshake.reader.drain().await;
     }
 }
 
@@ -104,8 +96,6 @@ impl Newcomer {
 pub enum RedeemError {
     /// A member has answered with a refusal.
     Rejected(Rejection),
-    /// A member has dialled whose version serves only newcomers that dial it.
-    TooOld,
     Failed(ConnectionEnd),
 }
 
@@ -126,8 +116,7 @@ pub struct Welcome {
 pub struct Sponsor {
     /// Whether the member is in the network that [`LinkContext`] describes.
     pub same_network: bool,
-    reader: FrameReader<SharedStream>,
-    writer: SharedStream,
+    handshake: Handshake,
 }
 
 impl Sponsor {
@@ -140,10 +129,15 @@ impl Sponsor {
         check: Redemption,
     ) -> Result<Sponsor, RedeemError> {
         let stream = dial(shared, addr, None, proxy, &|| ()).await?.stream;
-        Sponsor::ask(shared, crypto, stream, Role::Dialler, check).await
+        match Sponsor::ask(shared, crypto, stream, Role::Dialler, check).await {
+            Err(RedeemError::Failed(ConnectionEnd::Said(CloseReason::WrongNetwork, _))) => {
+                Err(RedeemError::Rejected(Rejection::OtherList))
+            }
+            result => result,
+        }
     }
 
-    /// Like [`Sponsor::connect`], with a member that has dialled. Other callers are not shown the request.
+    /// Like [`Sponsor::connect`], with a member that has dialled.
     pub async fn accept(
         shared: &LinkContext,
         crypto: &dyn Crypto,
@@ -156,6 +150,7 @@ impl Sponsor {
         Sponsor::ask(shared, crypto, stream, Role::Acceptor, check).await
     }
 
+    /// Shows the request only to a node that knows the invitation's list.
     async fn ask(
         shared: &LinkContext,
         crypto: &dyn Crypto,
@@ -163,34 +158,14 @@ impl Sponsor {
         role: Role,
         check: Redemption,
     ) -> Result<Sponsor, RedeemError> {
-        let broken = |error: crate::tls::TlsError| ConnectionEnd::Broken(error.to_string());
-        let (peer, _) = stream.peer_id().map_err(broken)?;
-        let bound = stream.exporter().map_err(broken)?;
-        let mut writer = SharedStream::new(stream);
-        let mut reader = FrameReader::new(writer.clone(), LINK_BYTES_MAX);
-        let Frame::Hello(hello) = reader.next().await? else { return Err(unexpected().into()) };
-        let record = Arc::new(hello.card).open(crypto).map_err(|_| unexpected())?;
-        let card = record.card().ok_or_else(unexpected)?;
-        if role == Role::Acceptor && list_of(card).is_none_or(|(list, _)| list != check.list) {
-            return Err(unexpected().into());
-        }
-        if role == Role::Acceptor && !card.speaks(INVITATIONS) {
-            return Err(RedeemError::TooOld);
-        }
-        if !card.speaks(MEMBERS) {
-            return Err(RedeemError::Rejected(Rejection::OtherList));
-        }
-        send(&mut writer, [MemberFrame::Redeem(check)]).await?;
         let me = NodeId::of_key(&crypto.key());
-        let same_secret = hello.proof.map_or(shared.secret.is_empty(), |proof| {
-            proof_fits(&proof, &shared.secret, &bound, role, me, peer)
-        });
-        match receive(&mut reader).await? {
-            MemberFrame::Valid => Ok(Sponsor {
-                same_network: same_secret && hello.network == shared.network,
-                reader,
-                writer,
-            }),
+        let own = Credentials { joins: true, ..shared.credentials(Some(check.list)) };
+        let (mut handshake, member) = Handshake::begin(shared, stream, role, me, own).await?;
+        // A charter is larger than a knock.
+        handshake.reader.max = LINK_BYTES_MAX;
+        send(&mut handshake, [MemberFrame::Redeem(check)]).await?;
+        match receive(&mut handshake).await? {
+            MemberFrame::Valid => Ok(Sponsor { same_network: member.proven.network, handshake }),
             MemberFrame::Rejected(rejection) => Err(RedeemError::Rejected(rejection)),
             _ => Err(unexpected().into()),
         }
@@ -203,9 +178,9 @@ impl Sponsor {
         request: Redemption,
     ) -> Result<Welcome, RedeemError> {
         let mut list = MemberList::new(request.list);
-        send(&mut self.writer, [MemberFrame::Redeem(request)]).await?;
+        send(&mut self.handshake, [MemberFrame::Redeem(request)]).await?;
         for _ in 0..ANSWER_FRAMES_MAX {
-            match receive(&mut self.reader).await? {
+            match receive(&mut self.handshake).await? {
                 MemberFrame::Statements { statements, .. } => {
                     list.merge(statements.into_vec().into_iter().map(|signed| (signed, 0)), crypto);
                 }

@@ -8,7 +8,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 
 use super::*;
-use crate::proof::{Role, proof, proof_fits};
 
 type Handshake =
     (io::Result<client::TlsStream<DuplexStream>>, io::Result<server::TlsStream<DuplexStream>>);
@@ -109,8 +108,7 @@ fn both_ends_learn_the_others_id_and_share_an_exporter() {
     assert_eq!(peer_id(accept).unwrap().0, alice.id());
 
     let (at_a, at_b) = (exporter(dial).unwrap(), exporter(accept).unwrap());
-    let sent = proof(b"secret", &at_a, Role::Dialler, alice.id(), bob.id());
-    assert!(proof_fits(&sent, b"secret", &at_b, Role::Acceptor, bob.id(), alice.id()));
+    assert_eq!(at_a, at_b);
     let (again, _) = run(handshake(a.client(None), b.server()));
     assert_ne!(exporter(again.unwrap().get_ref().1).unwrap(), at_a, "bound to one connection");
 }
@@ -155,7 +153,7 @@ fn another_id_than_the_expected_is_refused_before_the_dialler_says_who_it_is() {
 #[test]
 fn wrong_and_missing_protocols_are_refused() {
     let ((_, a), (_, b)) = (node(), node());
-    for offered in [vec![], vec![b"h2".to_vec()], vec![b"kith/2".to_vec(), b"kith/10".to_vec()]] {
+    for offered in [vec![], vec![b"h2".to_vec()], vec![b"kith/3".to_vec(), b"kith/10".to_vec()]] {
         let mut config = ClientConfig::clone(&a.client(None));
         config.alpn_protocols = offered;
         refused(run(handshake(Arc::new(config), b.server())));
@@ -296,7 +294,7 @@ fn system_what_openssl_thinks_of_us() {
         let mut seen = Vec::new();
         for version in ["-tls1_3", "-tls1_2"] {
             let mut child = Command::new("openssl")
-                .args(["s_client", "-connect", &address, "-alpn", "kith/1", version, "-quiet"])
+                .args(["s_client", "-connect", &address, "-alpn", "kith/2", version, "-quiet"])
                 .args(["-key", "key.pem", "-cert", "cert.pem"])
                 .current_dir(dir.path())
                 .stdin(Stdio::piped())
@@ -318,7 +316,7 @@ fn system_what_openssl_thinks_of_us() {
 }
 
 #[test]
-fn the_protocol_name_and_the_exporter_label_are_as_released() {
-    assert_eq!(ALPN, b"kith/1");
+fn the_protocol_name_and_the_exporter_label_are_as_documented() {
+    assert_eq!((ALPN, OUTDATED_ALPN), (&b"kith/2"[..], &b"kith/1"[..]));
     assert_eq!(EXPORTER_LABEL, b"EXPORTER-kith-network");
 }

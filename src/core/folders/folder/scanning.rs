@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kith_mesh::Time;
-use kith_mesh::low_power::PowerMode;
 
 use super::publisher::Unread;
 use super::view::view;
@@ -486,7 +485,7 @@ impl Folder {
     /// Begins the next step of the scrub, if it is due and nothing else needs the disk.
     pub(super) fn scrub(&mut self, turn: &mut Turn) {
         if !self.damage.is_scrub_due(self.state.tracked_since_ms, turn.now, turn.unix_ms)
-            || turn.graph.node(turn.me).is_none_or(|me| PowerMode::of(&me.card) == PowerMode::Low)
+            || turn.graph.node(turn.me).is_none_or(|me| me.card.is_low_power())
         {
             return;
         }

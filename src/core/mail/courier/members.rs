@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kith_mesh::access::Access;
-use kith_mesh::low_power::PowerMode;
 use kith_mesh::neighbor_selection::FULL_UP_TO;
 use kith_mesh::record::Card;
 use kith_mesh::view::{NodeState, NodeView, View};
@@ -115,7 +114,7 @@ impl MailMembers {
             let same = member.card.keys == node.card.keys;
             // Parsing the tags is too slow to repeat for every node of every view.
             if member.card.tags != node.card.tags {
-                member.low_power = PowerMode::of(&node.card) == PowerMode::Low;
+                member.low_power = node.card.is_low_power();
             }
             let alive = node.state.is_online() && !self.access.is_outsider(&node.id);
             if !same {

@@ -4,15 +4,14 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use kith_base::wire::bounded::Text;
 use kith_mesh::access::Access;
-use kith_mesh::record::{Card, Crypto, INVITATIONS, MEMBERS};
+use kith_mesh::record::{Card, Crypto};
 use kith_mesh::seeded_rng::SeededRng;
 use kith_mesh::view::{NodeState, NodeView, View};
 use kith_mesh::{ClockReading, Core, NodeId, Time};
 
 use super::{id, key, owner};
-use crate::frame::{MemberFrame, Redemption, Rejection};
+use crate::frame::{MemberFrame, Redemption, Rejection, Summary};
 use crate::{
     Command, CommandOutcome, Effect, Event, ListRefusal, LocalNode, Members, SavedMembers,
 };
@@ -173,20 +172,27 @@ impl World {
         if let (Some(of_a), Some(of_b)) = (summary(a), summary(b))
             && of_a.list == of_b.list
         {
-            for (from, to, theirs) in
-                [(a, b, &of_b), (b, a, &of_a)].into_iter().filter(|_| of_a != of_b)
+            // An end that does not permit the other keeps its summary to itself.
+            let of_a = Some(of_a).filter(|_| self.permits(a, b));
+            let told = Some(of_b.clone()).filter(|_| self.permits(b, a));
+            let differ = of_a.is_none() || of_a != told;
+            for (from, to, theirs) in [(a, b, &told), (b, a, &of_a)].into_iter().filter(|_| differ)
             {
-                for frame in self.hosts[from].core.statements_for(self.hosts[to].id, theirs) {
+                let theirs = theirs.clone().unwrap_or(Summary::of_nothing(of_b.list));
+                for frame in self.hosts[from].core.statements_for(self.hosts[to].id, &theirs) {
                     self.tell(to, Event::FromPeer { peer: self.hosts[from].id, frame });
                 }
             }
-            self.tell(a, Event::Compared(self.hosts[b].id));
-            self.tell(b, Event::Compared(self.hosts[a].id));
+            for (at, peer, theirs) in [(a, b, told), (b, a, of_a)] {
+                if theirs.is_some() {
+                    self.tell(at, Event::Compared(self.hosts[peer].id));
+                }
+            }
         }
         if self.permits(a, b) && self.permits(b, a) {
             self.links.insert((a.min(b), a.max(b)));
-            self.tell(a, Event::LinkUp { peer: self.hosts[b].id, speaks: true });
-            self.tell(b, Event::LinkUp { peer: self.hosts[a].id, speaks: true });
+            self.tell(a, Event::LinkUp { peer: self.hosts[b].id });
+            self.tell(b, Event::LinkUp { peer: self.hosts[a].id });
         }
         self.settle();
     }
@@ -293,6 +299,6 @@ impl World {
 }
 
 fn card(host: &Host) -> Arc<Card> {
-    let tags = Text::new(format!("{MEMBERS} {INVITATIONS} {}", &**host.core.tags())).unwrap();
+    let tags = host.core.tags().clone();
     Arc::new(Card { key: Crypto::key(&*host.core.home.crypto), tags, ..Card::default() })
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Policy;
-use crate::low_power::PowerMode;
+use crate::record::Card;
 use crate::{Time, Ver};
 
 /// On a resting low-power link, the time between heartbeats is this many times `heartbeat_period`.
@@ -39,8 +39,8 @@ pub(super) fn spare_period(policy: &Policy, links: u32) -> Duration {
 pub(super) struct Pace {
     /// Neither end watches the other, and no stream uses the link.
     pub(super) spare: bool,
-    peer_mode: PowerMode,
-    /// The version of the card that `peer_mode` is from.
+    peer_is_low_power: bool,
+    /// The version of the card that `peer_is_low_power` is from.
     card: Ver,
     active_until: Time,
     /// When the last burst of data began.
@@ -56,15 +56,15 @@ impl Pace {
     }
 
     /// Takes the peer's mode from a card, unless a newer card is known.
-    pub(super) fn set_peer_mode(&mut self, card: Ver, mode: PowerMode) {
-        if card >= self.card {
-            self.card = card;
-            self.peer_mode = mode;
+    pub(super) fn set_peer_mode(&mut self, card: &Card) {
+        if card.ver >= self.card {
+            self.card = card.ver;
+            self.peer_is_low_power = card.is_low_power();
         }
     }
 
     pub(super) fn is_low_power(&self, policy: &Policy) -> bool {
-        PowerMode::own(policy.low_power).saves_power_with(self.peer_mode)
+        policy.low_power || self.peer_is_low_power
     }
 
     pub(super) fn may_rest(&self, policy: &Policy) -> bool {

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use super::pace::{LINKS_WITHOUT_STRETCH, Pace, resting_period, spare_period};
 use super::{Effect, FailureDetector, MonitoredLink, Policy, VERIFY_AFTER};
-use crate::low_power::PowerMode;
 use crate::record::{Direction, Record};
 use crate::{NodeId, Time};
 
@@ -134,9 +133,7 @@ impl FailureDetector {
 
     pub(super) fn read_card(&mut self, now: Time, record: &Record) {
         let Some(card) = record.card() else { return };
-        self.change_pace(now, &record.id(), |pace, _| {
-            pace.set_peer_mode(card.ver, PowerMode::of(card));
-        });
+        self.change_pace(now, &record.id(), |pace, _| pace.set_peer_mode(card));
     }
 
     pub(super) fn low_power_peers(&self) -> Vec<NodeId> {

@@ -60,7 +60,9 @@ impl EventCounts {
             ConnectionEnd::Lost => "dials_failed_lost",
             // A dial has not failed if another link to the same node stays, or if this node gave the dial up.
             ConnectionEnd::Said(CloseReason::Duplicate, _) | ConnectionEnd::Ours => return,
-            ConnectionEnd::Said(..) | ConnectionEnd::WrongNetwork => "dials_failed_said_no",
+            ConnectionEnd::Said(..)
+            | ConnectionEnd::WrongNetwork
+            | ConnectionEnd::Outdated { .. } => "dials_failed_said_no",
             ConnectionEnd::WrongIdentity { .. } => "dials_failed_identity",
             ConnectionEnd::Broken(_) | ConnectionEnd::Stalled => "dials_failed_broken",
         });

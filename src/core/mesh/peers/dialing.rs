@@ -11,6 +11,7 @@ use super::backoff::Backoff;
 use super::connections::DialLimits;
 use super::known_peers::{KnownPeer, KnownPeers, LinkState};
 use super::race::DialRace;
+use super::reasons::NEEDS_UPGRADE;
 use super::seeds::{OWN_ADDRESS, SeedTiming};
 use super::{CloseReason, ConnectionEnd, Effect, LanEvent, LinkDownReason, Peers};
 use crate::access::Access;
@@ -311,7 +312,10 @@ impl Peers {
         }
         let Some(peer) = self.known.get_mut(&id) else { return };
         peer.demand.dial_failed();
-        let answered = matches!(how, ConnectionEnd::Said(..) | ConnectionEnd::WrongNetwork);
+        let answered = matches!(
+            how,
+            ConnectionEnd::Said(..) | ConnectionEnd::WrongNetwork | ConnectionEnd::Outdated { .. }
+        );
         let broken = peer.broken_until().is_some();
         let dying = broken && how == ConnectionEnd::Lost;
         if peer.dials.race.is_over() || answered || dying {
@@ -346,6 +350,13 @@ impl Peers {
         if matches!(how, ConnectionEnd::Said(CloseReason::Full | CloseReason::Surplus, _)) {
             self.rest(now, id);
         }
+        match how {
+            ConnectionEnd::Said(bye, _) if bye.is_decision() => {
+                self.turned_away(id, bye, &text, out)
+            }
+            ConnectionEnd::Outdated { .. } => self.found_outdated(now, id),
+            _ => {}
+        }
         let Some(peer) = self.known.get_mut(&id) else { return };
         peer.dials.backoff.fail();
         peer.dials.rebuffed = how.is_on_purpose();
@@ -363,7 +374,7 @@ impl Peers {
             // whether the process has ended.
             peer.dials.next = Some(now + DYING);
             return;
-        } else if peer.dials.backoff.fails() == 1 {
+        } else if peer.dials.backoff.fails() == 1 && text != NEEDS_UPGRADE {
             self.known.note(now, id, format!("connection failed: {text}"));
         }
         let shortest = self.policy.peers.delay;

@@ -71,6 +71,11 @@ pub enum ConnectionEnd {
     },
     /// The other end is of another network or does not know the secret.
     WrongNetwork,
+    /// The other end speaks only protocol 1.
+    Outdated {
+        /// The node that TLS has proven.
+        found: NodeId,
+    },
     /// The handshake or a frame was invalid.
     Broken(String),
     /// Our outgoing lanes stayed full for too long.

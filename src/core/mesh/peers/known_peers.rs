@@ -8,7 +8,7 @@ use super::backoff::Backoff;
 use super::link_demand::LinkDemand;
 use super::race::DialRace;
 use super::{CloseReason, Evidence, Policy};
-use crate::record::{Card, Direction, STREAMS};
+use crate::record::{Card, Direction};
 use crate::{Calendar, ConnId, NodeId, Time};
 
 /// Maximum number of unknown nodes that are sought in the graph. If there are more, the oldest one is forgotten.
@@ -47,8 +47,6 @@ pub(super) struct KnownPeer {
     pub(super) label: String,
     /// The highest epoch on the peer's cards. A later boot has a higher one.
     pub(super) epoch: u64,
-    /// The peer's card says that the peer supports streams.
-    pub(super) streams: bool,
     pub(super) addrs: PeerAddresses,
     /// The host names on the peer's card.
     pub(super) hosts: Vec<String>,
@@ -264,7 +262,6 @@ impl KnownPeer {
         KnownPeer {
             label: String::new(),
             epoch: 0,
-            streams: false,
             addrs: PeerAddresses::default(),
             hosts: Vec::new(),
             link: LinkState::Down,
@@ -301,7 +298,6 @@ impl KnownPeer {
         }
         let moved = self.addrs.learn(&card.addrs) || renamed;
         self.epoch = self.epoch.max(card.ver.epoch);
-        self.streams = card.speaks(STREAMS);
         if !card.label.is_empty() {
             self.label = card.label.to_string();
         }

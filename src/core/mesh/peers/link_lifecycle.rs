@@ -4,12 +4,12 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::known_peers::{EstablishedLink, KnownPeer, LinkState};
-use super::reasons::refused_here;
+use super::reasons::{NEEDS_UPGRADE, in_words, refused_here};
 use super::{AddressFrame, CloseReason, ConnectionEnd, Effect, LinkDownReason, Peers};
 use crate::address_book::AddressBookEntry;
 use crate::ip_scope::is_link_local;
 use crate::neighbor_selection::prefix;
-use crate::record::{Card, Direction, Record, STREAMS};
+use crate::record::{Card, Direction, Record};
 use crate::trust;
 use crate::{ConnId, NodeId, Time};
 
@@ -289,9 +289,8 @@ impl Peers {
         let how = if dir == Direction::Out { "connected to" } else { "connected from" };
         self.conns.counts.link_up(dir);
         self.known.note(now, id, format!("{how} {addr}"));
-        let speaks = card.speaks(STREAMS);
         out.push(Effect::Up { peer: id, conn, dir, rtt_us, addr, card: record });
-        if speaks && dir == Direction::In && !met {
+        if dir == Direction::In && !met {
             out.push(Effect::Tell { peer: id, frame: AddressFrame::Seen(addr) });
         }
         self.meetings.met(&id);
@@ -352,7 +351,8 @@ impl Peers {
             offered.clone_from(cards);
         }
         let eager = self.status.first_link.is_none();
-        if self.seeds.dial_failed(now, conn, &how, eager, &mut self.rng, out) {
+        let why = self.explain(&how, c.addr);
+        if self.seeds.dial_failed(now, conn, (&how, why), eager, &mut self.rng, out) {
             self.follow_seed_names(now);
         }
         if let Some(id) = c.peer {
@@ -370,14 +370,30 @@ impl Peers {
             }
         } else if c.dir == Direction::In {
             self.conns.counts.add("handshakes_failed");
-            if matches!(
-                how,
-                ConnectionEnd::WrongNetwork | ConnectionEnd::Said(CloseReason::WrongNetwork, _)
-            ) {
-                self.refusals.add_foreign(now, c.addr, out);
+            match how {
+                ConnectionEnd::Outdated { found } if self.known.get(&found).is_some() => {
+                    self.found_outdated(now, found);
+                }
+                ConnectionEnd::Outdated { .. }
+                | ConnectionEnd::WrongNetwork
+                | ConnectionEnd::Said(CloseReason::WrongNetwork, _) => {
+                    self.refusals.add_foreign(now, c.addr, &in_words(&how, c.addr), out);
+                }
+                _ => {}
             }
         }
         self.others_offered(now, &offered);
+    }
+
+    /// Records that a peer needs an upgrade. It is dialled at the usual pace, so that it connects
+    /// soon after the upgrade.
+    pub(super) fn found_outdated(&mut self, now: Time, id: NodeId) {
+        let Some(peer) = self.known.get_mut(&id).filter(|peer| peer.up().is_none()) else { return };
+        peer.left = false;
+        peer.problem = Some(NEEDS_UPGRADE.into());
+        if peer.evidence().next_back().is_none_or(|last| last.text != NEEDS_UPGRADE) {
+            self.known.note(now, id, NEEDS_UPGRADE);
+        }
     }
 
     fn link_lost(&mut self, now: Time, id: NodeId, how: ConnectionEnd, out: &mut Vec<Effect>) {

@@ -68,7 +68,7 @@ use meeting::Meetings;
 pub use policy::{IncomingPolicy, OutgoingPolicy, PeerPolicy, Policy};
 pub use public_address::Nat;
 use public_address::PublicAddress;
-pub use reasons::REFUSED_AS_REMOVED;
+pub use reasons::{NEEDS_UPGRADE, REFUSED_AS_REMOVED};
 use refusals::Refusals;
 use requested_dials::RequestedDials;
 pub use router_port::{ForwardedPort, PortError, PortProtocol, RouterPort};

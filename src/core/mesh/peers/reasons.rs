@@ -12,7 +12,12 @@ use crate::trust::DenialReason;
 /// The problem of a peer that refuses this node because it knows of its removal.
 pub const REFUSED_AS_REMOVED: &str = "this device was removed from the network";
 
-/// Released versions know no reasons about the member list, so the closest one that they know is sent.
+/// The problem of a peer that speaks only protocol 1.
+pub const NEEDS_UPGRADE: &str =
+    "it runs kith 0.6 or older, and cannot connect until it is upgraded";
+
+/// A stranger is not told what the member list says. A removed device learns it from the signed
+/// removal.
 impl From<DenialReason> for CloseReason {
     fn from(reason: DenialReason) -> CloseReason {
         match reason {
@@ -84,6 +89,7 @@ pub(super) fn in_words(how: &ConnectionEnd, addr: SocketAddr) -> String {
         ConnectionEnd::WrongNetwork => {
             "it belongs to another network, or the secret differs".into()
         }
+        ConnectionEnd::Outdated { .. } => NEEDS_UPGRADE.into(),
         ConnectionEnd::Broken(why) => why.clone(),
         ConnectionEnd::Stalled => "its send queues stayed full".into(),
         ConnectionEnd::Ours => "closed by this node".into(),

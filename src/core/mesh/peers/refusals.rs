@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use super::reasons::in_words;
-use super::{ConnectionEnd, Effect};
+use super::Effect;
 use crate::{NodeId, Time};
 
 /// Maximum number of refused nodes that are shown.
@@ -22,8 +21,8 @@ const FOREIGN_LOGGED_EVERY: Duration = Duration::from_secs(60);
 pub(super) struct Refusals {
     /// Refused nodes, with the time of the last attempt and the reason.
     nodes: BTreeMap<NodeId, (Time, String)>,
-    /// Nodes of other networks by address, with the time of the last attempt.
-    foreign: BTreeMap<IpAddr, (Time, SocketAddr)>,
+    /// Nodes of other networks or protocols by address, with the last attempt and the reason.
+    foreign: BTreeMap<IpAddr, (Time, SocketAddr, String)>,
 }
 
 impl Refusals {
@@ -45,18 +44,25 @@ impl Refusals {
         self.nodes.insert(id, (now, text));
     }
 
-    /// Records a connection from a node with another network name or secret.
-    pub(super) fn add_foreign(&mut self, now: Time, from: SocketAddr, out: &mut Vec<Effect>) {
+    /// Records a connection from a node with another network name, secret or protocol.
+    pub(super) fn add_foreign(
+        &mut self,
+        now: Time,
+        from: SocketAddr,
+        why: &str,
+        out: &mut Vec<Effect>,
+    ) {
         let ip = from.ip().to_canonical();
+        let text = format!("a device at {ip} was refused: {why}");
         if self.foreign.len() >= FOREIGN_MAX && !self.foreign.contains_key(&ip) {
-            let oldest = self.foreign.iter().min_by_key(|(_, (at, _))| *at).map(|(ip, _)| *ip);
+            let oldest = self.foreign.iter().min_by_key(|(_, (at, ..))| *at).map(|(ip, _)| *ip);
             oldest.and_then(|ip| self.foreign.remove(&ip));
         }
-        let newest = self.foreign.values().map(|(at, _)| *at).max();
+        let newest = self.foreign.values().map(|(at, ..)| *at).max();
         if newest.is_none_or(|at| now.since(at) >= FOREIGN_LOGGED_EVERY) {
-            out.push(Effect::Notice(foreign_text(from)));
+            out.push(Effect::Notice(text.clone()));
         }
-        self.foreign.insert(ip, (now, from));
+        self.foreign.insert(ip, (now, from, text));
     }
 
     /// Forgets the refusal of a node that has been let in.
@@ -81,7 +87,7 @@ impl Refusals {
     /// Forgets nodes that have stopped trying.
     pub(super) fn expire(&mut self, now: Time) {
         self.nodes.retain(|_, (at, _)| now.since(*at) < SHOWN_FOR);
-        self.foreign.retain(|_, (at, _)| now.since(*at) < SHOWN_FOR);
+        self.foreign.retain(|_, (at, ..)| now.since(*at) < SHOWN_FOR);
     }
 
     pub(super) fn reason(&self, id: &NodeId) -> Option<&String> {
@@ -95,13 +101,8 @@ impl Refusals {
 
     /// Nodes of other networks: address, last attempt and reason.
     pub(super) fn foreign(&self) -> impl Iterator<Item = (SocketAddr, Time, String)> {
-        self.foreign.values().map(|(at, from)| (*from, *at, foreign_text(*from)))
+        self.foreign.values().map(|(at, from, text)| (*from, *at, text.clone()))
     }
-}
-
-fn foreign_text(from: SocketAddr) -> String {
-    let ip = from.ip().to_canonical();
-    format!("a device at {ip} was refused: {}", in_words(&ConnectionEnd::WrongNetwork, from))
 }
 
 #[cfg(test)]
@@ -128,7 +129,7 @@ mod tests {
         let (mut refusals, mut out) = (Refusals::default(), Vec::new());
         for n in 1..=6 {
             let from = SocketAddr::from(([192, 0, 2, n], 8100));
-            refusals.add_foreign(Time::from_ms(u64::from(n)), from, &mut out);
+            refusals.add_foreign(Time::from_ms(u64::from(n)), from, "why", &mut out);
         }
         assert_eq!((refusals.foreign().count(), out.len()), (FOREIGN_MAX, 1));
         assert!(refusals.foreign().all(|(_, at, _)| at > Time::from_ms(2)));
@@ -139,7 +140,7 @@ mod tests {
         let mut refusals = Refusals::default();
         for host in ["192.0.2.1", "192.0.2.2", "127.0.0.1"] {
             let from = SocketAddr::new(host.parse().unwrap(), 50_000);
-            refusals.add_foreign(Time(0), from, &mut Vec::new());
+            refusals.add_foreign(Time(0), from, "why", &mut Vec::new());
         }
         refusals.remove_foreign("[::ffff:192.0.2.1]:8100".parse().unwrap());
         refusals.remove_foreign("127.0.0.1:8100".parse().unwrap());

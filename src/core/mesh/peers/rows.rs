@@ -150,7 +150,7 @@ impl Peers {
         let refused = self.refusals.reason(&id).cloned();
         // If other nodes can carry a link to this peer, a failed direct dial is no problem. It is then shown as the
         // reason why there is no direct link.
-        let carries = peer.alive && peer.streams && !peer.dials.rebuffed && up.is_none();
+        let carries = peer.alive && !peer.dials.rebuffed && up.is_none();
         let (indirect, dial) = match carries {
             true => (peer.problem.clone(), None),
             false => (None, peer.problem.clone()),

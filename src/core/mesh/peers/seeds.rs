@@ -8,7 +8,6 @@ use kith_base::backoff;
 
 use super::backoff::Backoff;
 use super::race::NEXT_AFTER;
-use super::reasons::in_words;
 use super::seed_names::SeedNames;
 use super::{CloseReason, ConnectionEnd, Effect, LocalNode};
 use crate::record::Card;
@@ -241,7 +240,7 @@ impl Seeds {
         &mut self,
         now: Time,
         conn: ConnId,
-        how: &ConnectionEnd,
+        (how, text): (&ConnectionEnd, String),
         eager: bool,
         rng: &mut SeededRng,
         out: &mut Vec<Effect>,
@@ -256,7 +255,6 @@ impl Seeds {
                 _ if eager && now < EAGER_FOR => EAGER.min(self.delay.0),
                 _ => seed.backoff.next(self.delay, rng),
             };
-        let text = in_words(how, addr);
         if how.is_on_purpose() && seed.problem.as_ref() != Some(&text) {
             out.push(Effect::Notice(format!("cannot connect to {addr}: {text}")));
         }
@@ -478,13 +476,13 @@ mod tests {
         let banned = ConnectionEnd::Said(CloseReason::Banned, Vec::new());
         for _ in 0..12 {
             assert_eq!(dial(&mut seeds, alone(now), None), 1);
-            assert!(seeds.dial_failed(now, 1, &banned, false, &mut rng, &mut out));
+            assert!(seeds.dial_failed(now, 1, (&banned, String::new()), false, &mut rng, &mut out));
             now = seeds.next_dial(alone(now), |_| false).expect("it is tried for ever");
         }
         assert_eq!(out.len(), 1, "the log says it once");
         let before = now;
         assert_eq!(dial(&mut seeds, alone(now), None), 1);
-        seeds.dial_failed(now, 1, &banned, false, &mut rng, &mut out);
+        seeds.dial_failed(now, 1, (&banned, String::new()), false, &mut rng, &mut out);
         now = seeds.next_dial(alone(now), |_| false).expect("a time");
         assert!(now.since(before) >= DELAY.1 / 2);
         assert_eq!(dial(&mut seeds, alone(now), None), 1);
@@ -499,11 +497,25 @@ mod tests {
         let now = Time::from_ms(10_000);
         seeds.linked(BOB, Some(addr(1)));
         assert_eq!(dial(&mut seeds, alone(now), None), 1);
-        seeds.dial_failed(now, 1, &ConnectionEnd::Refused, false, &mut rng, &mut Vec::new());
+        seeds.dial_failed(
+            now,
+            1,
+            (&ConnectionEnd::Refused, String::new()),
+            false,
+            &mut rng,
+            &mut Vec::new(),
+        );
         assert_eq!((seeds.problems().count(), seeds.any_refused()), (1, false));
         let later = now + DELAY.1;
         assert_eq!(dial(&mut seeds, alone(later), None), 1);
-        seeds.dial_failed(later, 1, &ConnectionEnd::WrongNetwork, false, &mut rng, &mut Vec::new());
+        seeds.dial_failed(
+            later,
+            1,
+            (&ConnectionEnd::WrongNetwork, String::new()),
+            false,
+            &mut rng,
+            &mut Vec::new(),
+        );
         assert!(seeds.any_refused());
     }
 
@@ -512,7 +524,14 @@ mod tests {
         let (mut seeds, mut rng) = (seeds(1), SeededRng::new(1));
         let now = Time::from_ms(10_000);
         assert_eq!(dial(&mut seeds, alone(now), None), 1);
-        seeds.dial_failed(now, 1, &ConnectionEnd::Refused, false, &mut rng, &mut Vec::new());
+        seeds.dial_failed(
+            now,
+            1,
+            (&ConnectionEnd::Refused, String::new()),
+            false,
+            &mut rng,
+            &mut Vec::new(),
+        );
         seeds.linked(BOB, Some(addr(2)));
         assert_eq!(seeds.problems().count(), 1);
         seeds.linked(BOB, Some(addr(1)));

@@ -118,7 +118,7 @@ impl Caller {
             context.now + backoff::doubled(RETRY, target.attempts.min(RETRY_DOUBLINGS_MAX));
         target.attempts += 1;
         let Some(path) = transport.path_to(id, context) else {
-            // The target is cut off, or behind older nodes, which can only relay a link.
+            // The target is cut off, or behind nodes that this node does not permit.
             return out.push(Effect::NeedLink(id));
         };
         let name = self.query.name.clone();

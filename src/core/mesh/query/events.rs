@@ -8,7 +8,6 @@ use kith_base::wire::bounded::Text;
 use super::handler::QueryHandler;
 use super::message::{QueryAnswer, QueryRefusal, TEXT_BYTES_MAX};
 use crate::NodeId;
-use crate::record::Record;
 use crate::tags::{Keyword, TagFilter};
 
 /// A query as the user gives it.
@@ -45,7 +44,7 @@ pub enum QueryEvent {
     /// The handler of a [`QueryEffect::Run`] has ended.
     Finished(CallId, QueryAnswer),
     /// A relayed link with the node of this card is up.
-    RelayedUp(Record),
+    RelayedUp(NodeId),
     /// The relayed link with this node is down.
     RelayedDown(NodeId),
 }
@@ -73,8 +72,6 @@ pub enum QueryOutcome {
     Refused(QueryRefusal),
     /// It is offline. The handler does not run.
     Offline,
-    /// Its version has no queries.
-    TooOld,
     /// It has not responded in time. The handler does not run.
     Unreachable,
     /// It has accepted the query, but has not answered in time. The handler may have run.

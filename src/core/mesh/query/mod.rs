@@ -28,7 +28,7 @@ use self::transport::{Delivery, DroppedFrame, Transport};
 use super::access::Access;
 use super::directory::Directory;
 use super::graph::Graph;
-use super::record::{Crypto, QUERIES, Record};
+use super::record::Crypto;
 use super::tags::Tags;
 use super::topology::Effect;
 use super::view::NodeView;
@@ -72,8 +72,8 @@ impl Queries {
         Queries { transport: Transport::new(crypto), responder, callers: BTreeMap::new() }
     }
 
-    pub fn link_up(&mut self, card: &Record) {
-        self.transport.link_up(card);
+    pub fn link_up(&mut self, peer: NodeId) {
+        self.transport.link_up(peer);
     }
 
     pub fn link_down(&mut self, peer: &NodeId) {
@@ -100,7 +100,7 @@ impl Queries {
             QueryEvent::Finished(id, answer) => {
                 self.responder.finished(id, answer, context, &mut self.transport, out);
             }
-            QueryEvent::RelayedUp(card) => self.link_up(&card),
+            QueryEvent::RelayedUp(peer) => self.link_up(peer),
             QueryEvent::RelayedDown(peer) => self.link_down(&peer),
         }
         self.settle(context, out);
@@ -145,12 +145,8 @@ impl Queries {
         let number = self.number(ticket);
         let mut caller = Caller::new(context.now, ticket, number, query);
         for node in view.nodes {
-            // A node's links can arrive before its card. It is then asked, and not taken for an old one.
-            let has_card = context.graph.card(&node.id).is_some();
             if !node.state.is_online() {
                 caller.report(node.id, QueryOutcome::Offline, out);
-            } else if has_card && !node.card.speaks(QUERIES) {
-                caller.report(node.id, QueryOutcome::TooOld, out);
             } else if self.callers.len() >= QUERIES_MAX {
                 caller.report(node.id, QueryOutcome::Refused(QueryRefusal::Busy), out);
             } else {

@@ -1,5 +1,5 @@
-//! Carries the messages of queries. The caller chooses the whole path, so that it leads only over nodes that support
-//! queries, and the response returns on it. Nodes on the way keep no state.
+//! Carries the messages of queries. The caller chooses the whole path, so that it leads only over
+//! nodes that it permits, and the response returns on it. Nodes on the way keep no state.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use kith_base::wire::bounded::List;
 use super::QueryContext;
 use super::message::{QueryFrame, QueryMessage, QueryPath};
 use crate::gossip::Gossip;
-use crate::record::{Crypto, QUERIES, Record};
+use crate::record::Crypto;
 use crate::token_bucket::TokenBucket;
 use crate::topology::Effect;
 use crate::{NodeId, Time};
@@ -37,7 +37,7 @@ pub(super) struct Delivery {
 pub(super) struct Transport {
     me: NodeId,
     crypto: Arc<dyn Crypto + Send + Sync>,
-    /// The linked nodes that support queries, each with its budget.
+    /// The linked nodes, each with its budget.
     neighbors: BTreeMap<NodeId, TokenBucket>,
     /// For each reachable node, the node before it on its path.
     previous: BTreeMap<NodeId, NodeId>,
@@ -45,10 +45,6 @@ pub(super) struct Transport {
     searches: usize,
     /// Messages from this node to itself. They are handled within the same turn.
     loopback: VecDeque<Delivery>,
-}
-
-fn supports_queries(card: &Record) -> bool {
-    card.card().is_some_and(|card| card.speaks(QUERIES))
 }
 
 impl Transport {
@@ -64,12 +60,8 @@ impl Transport {
         }
     }
 
-    /// The card of the handshake decides, because the graph may still have one from before a downgrade.
-    pub fn link_up(&mut self, card: &Record) {
-        if !supports_queries(card) {
-            return self.link_down(&card.id());
-        }
-        self.neighbors.entry(card.id()).or_insert(TokenBucket::new(LINK_BURST, LINK_PER_SECOND));
+    pub fn link_up(&mut self, peer: NodeId) {
+        self.neighbors.entry(peer).or_insert(TokenBucket::new(LINK_BURST, LINK_PER_SECOND));
         self.forget_paths();
     }
 
@@ -83,7 +75,7 @@ impl Transport {
         self.valid_until = Time(0);
     }
 
-    /// A path with the fewest hops over permitted nodes that support queries.
+    /// A path with the fewest hops over permitted nodes.
     pub fn path_to(&mut self, to: NodeId, context: QueryContext<'_>) -> Option<QueryPath> {
         if self.neighbors.contains_key(&to) {
             return Some(List::first_of([self.me, to]));
@@ -108,10 +100,7 @@ impl Transport {
         while let Some(node) = queue.pop_front() {
             for next in graph.neighbors(&node) {
                 let is_new = next != self.me && !self.previous.contains_key(&next);
-                if is_new
-                    && access.permits(&next)
-                    && graph.card(&next).is_some_and(supports_queries)
-                {
+                if is_new && access.permits(&next) {
                     self.previous.insert(next, node);
                     queue.push_back(next);
                 }

@@ -29,7 +29,7 @@ pub use self::pacer::TooManyShouts;
 use self::series::{Arrival, Mark, Series};
 use super::gossip::BATCH_BYTES;
 use super::graph::Graph;
-use super::record::{Record, SHOUTS, SignedRecord};
+use super::record::{Record, SignedRecord};
 use super::{NodeId, Time};
 
 /// How long a gap without progress holds back later shouts.
@@ -104,12 +104,9 @@ impl Shouts {
     }
 
     /// Handles a new link. Whatever was sent on an earlier one may be lost.
-    pub fn link_up(&mut self, card: &Record) {
-        if !card.card().is_some_and(|card| card.speaks(SHOUTS)) {
-            return self.link_down(&card.id());
-        }
+    pub fn link_up(&mut self, peer: NodeId) {
         let begun = self.series.iter().filter(|(_, series)| series.done.number > 0);
-        self.neighbors.insert(card.id(), begun.map(|(id, _)| *id).collect());
+        self.neighbors.insert(peer, begun.map(|(id, _)| *id).collect());
     }
 
     pub fn link_down(&mut self, peer: &NodeId) {
@@ -117,12 +114,9 @@ impl Shouts {
     }
 
     /// Handles a shout of this node, and asks the neighbors to confirm it at once.
-    pub fn insert_own(&mut self, now: Moment, ticket: u64, record: Record, links: usize) {
+    pub fn insert_own(&mut self, now: Moment, ticket: u64, record: Record) {
         let Some((id, number)) = place_of(&record) else { return };
-        // Old versions never confirm. A node without links may have just started.
-        let has_only_old = links > 0 && self.neighbors.is_empty();
-        let wait = if has_only_old { Duration::ZERO } else { CONFIRM_WAIT };
-        self.confirmations.sent(ticket, id, number, now.time + wait);
+        self.confirmations.sent(ticket, id, number, now.time + CONFIRM_WAIT);
         self.insert(now, record, 0, 0);
         self.neighbors.hurry(now.time);
     }
@@ -137,7 +131,7 @@ impl Shouts {
         self.confirmations.unconfirmed()
     }
 
-    /// Handles a verified record. Only a numbered shout counts.
+    /// Handles a verified record. Only a shout counts.
     pub fn insert(&mut self, now: Moment, record: Record, hops: u8, age_ms: u64) {
         let Some((id, number)) = place_of(&record) else { return };
         if !self.has_room_for(&id) {

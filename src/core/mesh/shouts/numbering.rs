@@ -1,21 +1,15 @@
 //! Numbers the shouts of one run without gaps, inside the version that every broadcast has.
 //!
-//! The upper half of `Ver::seq` counts pings from 1, and the lower half counts shouts. Versions
-//! thus rise as older nodes expect, and the author's signature covers the number.
+//! The upper half of `Ver::seq` counts pings, and the lower half counts shouts. Versions thus
+//! rise with every broadcast, and the author's signature covers the number.
 
 use crate::record::Broadcast;
 
 const PING: u64 = 1 << 32;
 
 /// The `Ver::seq` of this node's last broadcast. At the highest rates, each half lasts six years.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct BroadcastCounter(u64);
-
-impl Default for BroadcastCounter {
-    fn default() -> BroadcastCounter {
-        BroadcastCounter(PING)
-    }
-}
 
 impl BroadcastCounter {
     pub fn next(&mut self, shout: bool) -> u64 {
@@ -24,7 +18,7 @@ impl BroadcastCounter {
     }
 }
 
-/// The number of a shout, from 1. None for a ping, and for a shout of version 0.4 or older.
+/// The number of a shout, from 1. None for a ping.
 pub(crate) fn number_of(broadcast: &Broadcast) -> Option<u32> {
-    (broadcast.shout && broadcast.ver.seq > PING).then_some((broadcast.ver.seq % PING) as u32)
+    broadcast.shout.then_some((broadcast.ver.seq % PING) as u32)
 }

@@ -11,7 +11,6 @@ use crate::neighbor_selection::LinkAdvice;
 use crate::peers::{
     AddressFrame, CloseReason, Command, ConnectionEnd, Effect, Event, LinkPhase, Peers, Policy,
 };
-use crate::record::STREAMS;
 use crate::trust::TrustRules;
 use crate::view::NodeState;
 use crate::{ConnId, Core, Time};
@@ -350,16 +349,11 @@ fn only_so_many_links_are_carried_to_this_node() {
 }
 
 #[test]
-fn only_a_node_that_knows_the_frame_is_told_where_it_is_seen() {
-    let told = |tags: &str| {
-        let tags = Text::new(tags).expect("short");
-        let card = Card { tags, ..plain_card(2, Ver { epoch: 1, seq: 1 }) };
-        let mut peers = registry(1, &[], AddressBook::default());
-        let out = comes_in(&mut peers, START, Record::sign(card.into(), &node(2)));
-        assert!(out.iter().any(|e| matches!(e, Effect::Up { .. })));
-        out.iter().filter(|e| matches!(e, Effect::Tell { .. })).count()
-    };
-    assert_eq!((told(""), told("other words"), told(STREAMS)), (0, 0, 1));
+fn a_node_that_has_dialled_is_told_where_it_is_seen() {
+    let mut peers = registry(1, &[], AddressBook::default());
+    let out = comes_in(&mut peers, START, card(2, 1));
+    assert!(out.iter().any(|e| matches!(e, Effect::Up { .. })));
+    assert_eq!(out.iter().filter(|e| matches!(e, Effect::Tell { .. })).count(), 1);
 }
 
 // --- Two nodes behind routers dial each other at the same moment.

@@ -5,7 +5,7 @@ use kith_base::wire::bounded::Text;
 use super::*;
 use crate::failure_detector::{Beat, Effect, Event, FailureDetector, Policy};
 use crate::gossip::HeartbeatMessage;
-use crate::record::{Card, Record, SLOW_HEARTBEATS};
+use crate::record::{Card, Record};
 use crate::{Core, Time};
 
 const MS: u64 = 1000;
@@ -373,13 +373,10 @@ fn noisy_round_trips_cause_no_further_heartbeats_between_two_nodes() {
     assert!((90..=100).contains(&b.pings(1)), "{}", b.pings(1));
 }
 
-/// A detector in low-power mode whose links have come to rest. The peers support the mode, except `released`.
-fn low_power(peers: &[u8], released: &[u8]) -> Bench {
+/// A detector in low-power mode whose links have come to rest.
+fn low_power(peers: &[u8]) -> Bench {
     let mut b = Bench::new(peers);
     b.tell(Event::Configure(Policy { low_power: true, ..POLICY }));
-    for peer in peers {
-        b.tell(tagged(*peer, 1, if released.contains(peer) { "" } else { SLOW_HEARTBEATS }));
-    }
     b.run_to(46_000);
     b.pinged.clear();
     b
@@ -393,35 +390,30 @@ fn tagged(peer: u8, seq: u64, tags: &str) -> Event {
 }
 
 #[test]
-fn resting_links_share_one_wake_up_and_a_released_peer_keeps_its_heartbeats() {
-    let mut b = low_power(&[1, 2], &[]);
+fn resting_links_share_one_wake_up() {
+    let mut b = low_power(&[1, 2]);
     assert_eq!(b.pulse.next_wake(), Some(Time(90_000 * MS)));
     b.run_to(90_000);
     assert_eq!(b.pinged, [1, 2]);
     assert_eq!(b.pulse.next_wake(), Some(Time(135_000 * MS)));
-
-    let mut b = low_power(&[1, 2], &[2]);
-    b.run_to(136_000);
-    assert_eq!(b.pings(1), 2);
-    assert!(b.pings(2) >= 90, "{}", b.pings(2));
 }
 
 #[test]
 fn only_the_newest_card_of_a_peer_says_whether_its_link_rests() {
     let mut b = Bench::new(&[1]);
-    b.tell(tagged(1, 2, "slow-heartbeats low-power"));
-    b.tell(tagged(1, 1, "slow-heartbeats"));
+    b.tell(tagged(1, 2, "low-power"));
+    b.tell(tagged(1, 1, ""));
     b.run_to(46_000);
     assert!(b.pings(1) <= 8, "{}", b.pings(1));
     b.pinged.clear();
-    b.tell(tagged(1, 3, "slow-heartbeats"));
+    b.tell(tagged(1, 3, ""));
     b.run_to(56_000);
     assert!(b.pings(1) >= 10, "{}", b.pings(1));
 }
 
 #[test]
 fn a_transfer_wakes_a_resting_link_and_a_single_record_does_not() {
-    let mut b = low_power(&[1], &[]);
+    let mut b = low_power(&[1]);
     b.tell(Event::Alive { peer: id(1), at: b.now });
     b.tell(Event::Alive { peer: id(1), at: b.now });
     b.run_to(60_000);
@@ -437,7 +429,7 @@ fn a_transfer_wakes_a_resting_link_and_a_single_record_does_not() {
 
 #[test]
 fn after_a_change_of_network_a_resting_link_is_checked_at_once_and_given_more_time() {
-    let mut b = low_power(&[1], &[]);
+    let mut b = low_power(&[1]);
     b.answering.clear();
     b.tell(Event::CheckLinks);
     b.run_to(80_000);
@@ -446,7 +438,9 @@ fn after_a_change_of_network_a_resting_link_is_checked_at_once_and_given_more_ti
 
 #[test]
 fn a_node_that_is_cut_off_loses_its_resting_links_together_with_the_others() {
-    let mut b = low_power(&[1, 2], &[2]);
+    let mut b = Bench::new(&[1, 2]);
+    b.tell(tagged(1, 1, "low-power"));
+    b.run_to(46_000);
     b.answering.clear();
     b.run_to(60_000);
     assert_eq!(b.silent.len(), 2, "{:?}", b.silent);

@@ -13,7 +13,6 @@ use crate::access::{Access, AccessHold, Roster};
 use crate::gossip::Gossip;
 use crate::query::QueryResponse::{Answer, Expired, Ready, Refused};
 use crate::query::*;
-use crate::record::QUERIES;
 use crate::tags::TagFilter;
 use crate::topology::{Effect, Event, Topology};
 use crate::{Core, Time};
@@ -22,11 +21,6 @@ struct Bench {
     node: Topology,
     now: Time,
     effects: Vec<Effect>,
-}
-
-fn new_card(n: u8) -> Record {
-    let card = Card { tags: Text::first_of(QUERIES), ..plain_card(n, Ver { epoch: 1, seq: 1 }) };
-    Record::sign(card.into(), &node(n))
 }
 
 fn frame(path: &[u8], message: &QueryMessage) -> QueryFrame {
@@ -59,7 +53,7 @@ impl Bench {
         let handlers = ["load", "other"]
             .map(|name| QueryHandler { name: name.parse().unwrap(), allow: vec![allow.into()] });
         bench.tell(Event::Query(QueryEvent::Handlers(handlers.into())));
-        bench.link(2, new_card(2), &[1]);
+        bench.link(2, card(2, 1), &[1]);
         bench
     }
 
@@ -217,7 +211,7 @@ fn only_ids_and_names_on_the_member_list_grant_access() {
     ] {
         let run = Bench::new(7, "*").permitted_run("load", 999);
         let mut bench = Bench::new(7, &allow);
-        bench.tell(Event::Learned { record: new_card(3) });
+        bench.tell(Event::Learned { record: card(3, 1) });
         bench.tell(Event::Access(access.into()));
         let is_denied = bench.ask(1, &prepare("load", &[])) == Some(Refused(QueryRefusal::Denied));
         bench.ask(1, &run);
@@ -289,19 +283,19 @@ fn a_caller_uses_one_permit_and_accepts_only_the_targets_answer_to_this_query() 
 }
 
 #[test]
-fn an_old_node_is_reported_at_once_gets_no_frame_and_relays_a_link_instead() {
+fn a_target_behind_a_banned_node_is_asked_over_a_relayed_link() {
     let mut bench = Bench::new(7, "*");
-    for record in [new_card(5), links(5, 1, &[4])] {
+    for record in [card(5, 1), links(5, 1, &[4])] {
         bench.tell(Event::Learned { record });
     }
     bench.link(4, card(4, 1), &[1, 5]);
+    let access = Access { banned: [id(4)].into(), ..Access::default() };
+    bench.tell(Event::Access(Arc::new(access)));
     bench.start();
-    assert_eq!(bench.progress(), [QueryProgress::Outcome(id(4), QueryOutcome::TooOld)]);
     assert!(
         bench.effects.iter().any(|effect| matches!(effect, Effect::NeedLink(to) if *to == id(5)))
     );
-    bench.receive(frame(&[2, 1, 4], &QueryMessage::Response(0, Expired)));
-    bench.tell(Event::Query(QueryEvent::RelayedUp(new_card(5))));
+    bench.tell(Event::Query(QueryEvent::RelayedUp(id(5))));
     bench.pass(1);
     let peers = Vec::from_iter(bench.sent().into_iter().map(|(peer, _)| peer));
     assert!(peers.contains(&id(5)) && !peers.contains(&id(4)));
@@ -313,7 +307,7 @@ fn an_old_node_is_reported_at_once_gets_no_frame_and_relays_a_link_instead() {
 #[test]
 fn one_link_carries_the_longest_answers_of_600_nodes_but_no_flood() {
     let mut bench = Bench::new(7, "*");
-    bench.link(4, new_card(4), &[1]);
+    bench.link(4, card(4, 1), &[1]);
     let long = frame(&[3, 2, 1, 4], &QueryMessage::Response(u64::MAX, Answer(answer())));
     (0..1000).for_each(|_| bench.receive(long.clone()));
     assert!((600..1000).contains(&bench.sent().len()));

@@ -617,9 +617,7 @@ fn streams_go_over_three_neighbors_at_most_and_only_over_nodes_that_carry() {
         ways.clone()
     };
     for n in middle {
-        net.all_know(&says(n, if n < 6 { "streams carries" } else { "streams" }));
+        net.all_know(&says(n, if n < 6 { "carries" } else { "" }));
     }
-    assert_eq!(ways(&mut net), Vec::<Vec<NodeId>>::new(), "a released node knows no streams");
-    net.all_know(&says(9, "streams"));
     assert_eq!(ways(&mut net), [[id(5)], [id(4)], [id(3)]]);
 }

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::graph::{Graph, GraphLimits};
-use crate::record::{Broadcast, Card, Record, RecordBody, SHOUTS};
+use crate::record::{Broadcast, Record, RecordBody};
 use crate::replay_window::ReplayWindow;
 use crate::shouts::{
     BroadcastCounter, Moment, Position, SeriesId, ShoutEffect, ShoutMessage, Shouts, number_of,
@@ -29,13 +29,11 @@ fn series(epoch: u64) -> SeriesId {
 }
 
 impl Bench {
-    fn new(capabilities: &str) -> Bench {
+    fn new() -> Bench {
         let limits =
             GraphLimits { nodes_max: 9, records_per_second: 1, forget_after: Duration::MAX };
-        let neighbor = Card::clone(card(2, 1).card().unwrap());
-        let neighbor = Card { tags: Text::first_of(capabilities), ..neighbor };
         let mut shouts = Shouts::default();
-        shouts.link_up(&Record::sign(neighbor.into(), &node(2)));
+        shouts.link_up(id(2));
         let graph = Graph::new(id(1), 0, limits);
         Bench {
             shouts,
@@ -85,7 +83,7 @@ impl Bench {
 }
 
 #[test]
-fn an_older_node_takes_every_numbered_ping_and_shout_for_new() {
+fn every_numbered_ping_and_shout_counts_as_new() {
     let mut counter = BroadcastCounter::default();
     let mut seqs = [true, false, false, true, true, true, false].map(|shout| counter.next(shout));
     seqs.swap(3, 5);
@@ -94,8 +92,9 @@ fn an_older_node_takes_every_numbered_ping_and_shout_for_new() {
 }
 
 #[test]
-fn behind_an_older_node_shouts_are_ordered_and_gaps_reported_without_a_message() {
-    let mut bench = Bench::new("queries");
+fn without_a_neighbor_shouts_are_ordered_and_gaps_reported_without_a_message() {
+    let mut bench = Bench::new();
+    bench.shouts.link_down(&id(2));
     [8, 7, 10].into_iter().for_each(|number| bench.shout(1, number));
     bench.wait(1);
     assert_eq!((&bench.delivered[..], bench.missed), (&[(1, 7), (1, 8)][..], 0));
@@ -106,7 +105,7 @@ fn behind_an_older_node_shouts_are_ordered_and_gaps_reported_without_a_message()
 
 #[test]
 fn a_neighbor_that_lies_about_its_position_cannot_silence_the_author() {
-    let mut bench = Bench::new(SHOUTS);
+    let mut bench = Bench::new();
     bench.have(1, u32::MAX, u64::MAX);
     bench.have(u64::MAX, 1, u64::MAX);
     bench.shout(1, 1);
@@ -121,7 +120,7 @@ fn a_neighbor_that_lies_about_its_position_cannot_silence_the_author() {
 
 #[test]
 fn a_late_copy_is_not_delivered_again() {
-    let mut bench = Bench::new(SHOUTS);
+    let mut bench = Bench::new();
     bench.shout(1, 1);
     bench.wait(86_400);
     bench.shout(1, 1);
@@ -130,7 +129,7 @@ fn a_late_copy_is_not_delivered_again() {
 
 #[test]
 fn a_shout_ages_while_this_machine_sleeps() {
-    let mut bench = Bench::new(SHOUTS);
+    let mut bench = Bench::new();
     bench.graph.read_clock(bench.now, ClockReading { unix_ms: 1000, running_ms: 1000 });
     bench.shout(1, 1);
     bench.graph.read_clock(bench.now, ClockReading { unix_ms: 901_000, running_ms: 901_000 });
@@ -147,7 +146,7 @@ proptest! {
     fn whatever_arrives_shouts_are_delivered_in_order_or_reported(
         steps in prop::collection::vec((0..4u8, 1..4u64, 0..8u32), 0..60),
     ) {
-        let mut bench = Bench::new(SHOUTS);
+        let mut bench = Bench::new();
         let mut last = [0; 4];
         for (step, epoch, number) in steps {
             match step {

@@ -5,7 +5,6 @@ use proptest::test_runner::RngSeed;
 
 use super::anti_entropy::topology;
 use super::*;
-use crate::record::{CAPABILITIES, LOW_POWER};
 use crate::tags::{BadTag, Keyword, TagFilter, Tags, split};
 use crate::topology::Event;
 use crate::{Core, Time, topic};
@@ -50,12 +49,12 @@ fn a_tag_neither_forges_nor_displaces_another_word_of_the_card() {
     let card = node.card().card().unwrap().clone();
     assert_eq!(Tags::of(&card), own);
     assert_eq!([card.tag("host"), card.tag("list"), card.tag("heir")], [None; 3]);
-    assert!(!card.speaks(LOW_POWER));
+    assert!(!card.is_low_power());
 
     let heirs = Vec::from_iter((2..7).map(|n| format!("heir={}:{}", id(n), id(9))));
     node.handle(Time(1), Event::Tags(Text::first_of(&heirs.join(" "))), &mut Vec::new());
     let card = node.card().card().unwrap().clone();
-    assert!(heirs.iter().map(String::as_str).chain(CAPABILITIES).all(|word| card.speaks(word)));
+    assert!(heirs.iter().all(|word| card.speaks(word)));
     assert!(!Tags::of(&card).into_map().contains_key("z"));
 }
 

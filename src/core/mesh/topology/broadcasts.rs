@@ -50,7 +50,7 @@ impl Topology {
             } else {
                 self.send_all(|| Gossip::Cast(record.signed().clone()), out);
             }
-            self.shouts.insert_own(Moment::new(now, &self.graph), ticket, record, self.links.len());
+            self.shouts.insert_own(Moment::new(now, &self.graph), ticket, record);
             out.push(Effect::Shouted { ticket, outcome: Ok(()) });
         }
         while let Some((ticket, confirmed)) = self.shouts.pop_answer(now) {

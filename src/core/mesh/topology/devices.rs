@@ -10,7 +10,7 @@ use crate::address_book::AddressBook;
 use crate::directory::{DirectoryMessage, SavedDevice};
 use crate::gossip::Gossip;
 use crate::graph::NodeChange;
-use crate::record::{DIRECTORY, Record, SignedCard};
+use crate::record::{Record, SignedCard};
 use crate::{NodeId, Time, Ver};
 
 impl Topology {
@@ -74,11 +74,7 @@ impl Topology {
         if self.directory.ver(&peer) == Ver::default() {
             self.directory.learn(card, self.graph.unix_ms(now));
         }
-        if card.card().is_some_and(|card| card.speaks(DIRECTORY)) {
-            self.directory_sync.link_up(peer, &self.directory);
-        } else {
-            self.directory_sync.link_down(&peer);
-        }
+        self.directory_sync.link_up(peer, &self.directory);
     }
 
     pub(super) fn directory_received(

@@ -34,7 +34,6 @@ use crate::directory::{Directory, DirectorySync};
 use crate::gossip::Gossip;
 use crate::graph::Graph;
 use crate::links::Links;
-use crate::low_power::PowerMode;
 use crate::neighbor_selection::NeighborSelection;
 use crate::plumtree::{Flood, Plumtree, PlumtreeCounters};
 use crate::query::Queries;
@@ -236,8 +235,7 @@ impl Topology {
     /// Whether the link with this neighbor is a low-power link, which carries no periodic pings.
     fn saves_power_with(&self, peer: &NodeId) -> bool {
         let card = self.graph.card(peer).and_then(Record::card);
-        let own = PowerMode::own(self.announcer.is_low_power());
-        card.is_some_and(|card| own.saves_power_with(PowerMode::of(card)))
+        self.announcer.is_low_power() || card.is_some_and(|card| card.is_low_power())
     }
 
     fn next_ping(&self) -> Option<Time> {
@@ -383,8 +381,8 @@ impl Core for Topology {
                 self.plumtree.link_up(peer, rtt_us, self.is_partial());
                 self.link_up(now, peer, dir, confirmed, out);
                 self.neighbor_met(now, &card, out);
-                self.queries.link_up(&card);
-                self.shouts.link_up(&card);
+                self.queries.link_up(peer);
+                self.shouts.link_up(peer);
                 if new && self.is_partial() && self.plumtree.flood.is_none() {
                     // A node gives its card to its neighbors in the handshake and does not announce it. So each
                     // neighbor must spread the card. Only introduced nodes announce theirs.

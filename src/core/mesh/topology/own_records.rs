@@ -214,7 +214,6 @@ impl OwnRecords {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::STREAMS;
     use crate::tests::{card, node};
 
     #[test]
@@ -235,7 +234,7 @@ mod tests {
         own.card.tags = Text::new("heir=a:b").expect("short");
         let signed = own.sign_card(0);
         let card = signed.card().expect("a card");
-        assert!(card.speaks(STREAMS) && !card.speaks(CARRIES) && card.speaks("heir=a:b"));
+        assert!(!card.speaks(CARRIES) && card.speaks("heir=a:b"));
         own.card.carries = true;
         own.card.user_tags = Tags::parse(["role=nas"]).expect("valid");
         own.card.health = Text::new(format!("health=a {}", "p=b ".repeat(250))).expect("fits");
@@ -243,7 +242,7 @@ mod tests {
         let card = signed.card().expect("a card");
         assert!(card.speaks("heir=a:b") && card.speaks("health=a"));
         assert_eq!(Tags::of(card), own.card.user_tags, "a report displaces nothing");
-        // The longest list of successors (see `peers::successors`) leaves room for every capability.
+        // The longest list of successors (see `peers::successors`) leaves room for the node's own words.
         own.card.tags = Text::new("h".repeat(944)).expect("fits");
         let signed = own.sign_card(0);
         assert!(signed.card().expect("a card").speaks(CARRIES));

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use crate::NodeId;
 use crate::graph::Graph;
-use crate::record::{LOW_POWER, Record};
+use crate::record::Record;
 use crate::view::NodeState;
 
 /// The peers at the other ends of our spare links.
@@ -31,5 +31,5 @@ fn watcher(graph: &Graph, id: &NodeId) -> Option<NodeId> {
 /// A suspect node may have failed together with the node that it watches.
 fn can_watch(graph: &Graph, id: &NodeId) -> bool {
     let card = graph.card(id).and_then(Record::card);
-    graph.state_of(id) == Some(NodeState::Alive) && card.is_some_and(|card| !card.speaks(LOW_POWER))
+    graph.state_of(id) == Some(NodeState::Alive) && card.is_some_and(|card| !card.is_low_power())
 }

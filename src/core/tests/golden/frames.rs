@@ -3,10 +3,12 @@
 
 use std::sync::Arc;
 
-use kith_core::wire::{self, BlockHeader, ByeFrame, Frame, Hello, OnionPacket};
+use kith_core::wire::{self, BlockHeader, ByeFrame, Frame, Hello, Knock, OnionPacket};
 use kith_mail::frame::{KeptLetterFrame, MailFrame};
 use kith_mail::onion::PacketSize;
 use kith_mail::rows::KeptLetter;
+use kith_members::ListId;
+use kith_members::frame::Summary;
 use kith_mesh::Ver;
 use kith_mesh::gossip::{
     BroadcastId, BucketSet, EagerPush, Gossip, HeartbeatMessage, RecordVersions,
@@ -28,26 +30,23 @@ fn record(kind: RecordKind) -> SignedRecord {
 
 #[test]
 fn handshake_frames_keep_their_bytes() {
-    let hello = |proof| {
-        let card = record(RecordKind::Card);
-        Frame::Hello(Box::new(Hello {
-            version: 1,
-            network: text("home"),
-            proof,
-            rtt_us: 300,
-            card,
-        }))
+    let knock = |list, joins| Frame::Knock(Knock { network: [0x33; 32], list, joins });
+    let hello = Hello {
+        rtt_us: 300,
+        card: Some(record(RecordKind::Card)),
+        summary: Some(Summary { list: ListId([0x55; 16]), buckets: list([[0x66; 8]]) }),
     };
     check_frames(
         "handshake",
         |frame| frame,
         &[
-            ("hello", hello(None)),
-            ("hello-with-proof", hello(Some([0x33; 32]))),
+            ("knock", knock(None, false)),
+            ("knock-to-join", knock(Some([0x44; 32]), true)),
+            ("empty-hello", Frame::Hello(Box::default())),
+            ("hello", Frame::Hello(Box::new(hello))),
             ("ready", Frame::Ready),
         ],
     );
-    assert_eq!(wire::VERSION, 1);
 }
 
 #[test]

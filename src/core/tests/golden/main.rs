@@ -1,8 +1,9 @@
-//! Golden tests: the bytes that released versions send, print and store.
+//! Golden tests: the bytes that nodes send, print and store.
 //!
-//! `released.txt` has the bytes, and the tests have the values that they stand for. A failure means that a change
-//! breaks compatibility with a release: fix the code, not the fixture. To pin a new format, add a case and copy the
-//! line that the failing test prints.
+//! `released.txt` has the bytes, and the tests have the values that they stand for. Tickets and
+//! whatever is signed or stored must stay as released: fix the code, not the fixture. Other frames
+//! may change until their protocol is released. To pin a new format, add a case and copy the line
+//! that the failing test prints.
 //!
 //! Database rows are pinned beside their stores, and receipts in `mail/courier/tests/golden.rs`. Onion packets are
 //! pinned in `mail/tests/onion.rs`.

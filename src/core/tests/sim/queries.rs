@@ -139,7 +139,7 @@ impl Cluster {
                     Some(QueryOutcome::Answered(got)) => runs == 1 && *got == answer(host, ticket),
                     Some(QueryOutcome::Silent | QueryOutcome::Interrupted) => runs <= 1,
                     Some(QueryOutcome::Offline | QueryOutcome::Unreachable) | None => runs == 0,
-                    Some(QueryOutcome::Refused(_) | QueryOutcome::TooOld) => false,
+                    Some(QueryOutcome::Refused(_)) => false,
                 };
                 if !report.done || !is_true || outcome.is_some() != is_web(host) {
                     self.w

@@ -76,7 +76,11 @@ impl Path {
         };
         let limits = LaneLimits { normal: 1 << 18, bulk: 1 << 20 };
         Path {
-            reader: LinkReader::new(FrameReader::new(SharedStream::new(ours), LINK_BYTES_MAX)),
+            reader: LinkReader::new(FrameReader::new(
+                SharedStream::new(ours),
+                LINK_BYTES_MAX,
+                Default::default(),
+            )),
             peer,
             below,
             in_flight: Vec::new(),
