@@ -122,7 +122,7 @@ async fn malformed_forged_and_replayed_queries_run_nothing() {
 
 #[test]
 #[ignore = "full: slow"]
-fn malformed_tags_are_ignored_and_a_node_without_queries_is_not_waited_for() {
+fn malformed_tags_are_ignored_and_the_valid_one_selects_the_node() {
     let mut target = node("target").start();
     let identity = Identity::generate().unwrap();
     let id = identity.id();
@@ -135,7 +135,7 @@ fn malformed_tags_are_ignored_and_a_node_without_queries_is_not_waited_for() {
     let _liar = Liar::start(target.addr, identity, vec![Gossip::Records(List::first_of(records))]);
     wait_until("the node", || target.sees(&id.to_string()) == "alive");
     assert_eq!(target.peer(&id.to_string())["tags"], json!({"role": "web"}));
-    let done = target.ask(&["query", "load", "--tag", "role=web", "--timeout", "1h"]);
-    assert!(done.code == Some(1) && done.stdout.contains("too old"), "{done:?}");
+    let done = target.ask(&["query", "load", "--tag", "role=web", "--timeout", "1s"]);
+    assert!(done.code == Some(4) && done.stdout.contains(&id.short()), "{done:?}");
     target.assert_well();
 }

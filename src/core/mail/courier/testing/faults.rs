@@ -131,7 +131,6 @@ impl World {
 
     pub fn view(&self) -> View {
         let there = self.nodes.iter().enumerate().filter(|(_, node)| node.boot > 0);
-        let low_power = format!("slow-heartbeats {LOW_POWER}");
         let mut nodes: Vec<NodeView> = there
             .map(|(n, node)| NodeView {
                 id: id(n),
@@ -142,11 +141,7 @@ impl World {
                     relay: node.policy.relay.volunteer,
                     mailbox: node.policy.relay.mailbox,
                     keys: Blob::new(node.published.clone()).expect("keys fit a card"),
-                    tags: Text::first_of(if self.low_power.contains(&n) {
-                        &low_power
-                    } else {
-                        "slow-heartbeats"
-                    }),
+                    tags: Text::first_of(if self.low_power.contains(&n) { LOW_POWER } else { "" }),
                     ..Card::default()
                 }),
             })
