@@ -150,7 +150,7 @@ fn with_secret(line: &MemberInvitation, secret: &str) -> Invitation {
     }
 }
 
-/// Whether a running daemon enforces this list. Released daemons have no such route.
+/// Whether a running daemon enforces this list.
 fn runs_with(client: &Client, list: ListSetting) -> bool {
     client.call(&op::list_members()).is_ok_and(|members| members.list == Some(list.into()))
 }

@@ -120,7 +120,7 @@ pub enum QueryState {
     Refused,
     /// The node is offline.
     Offline,
-    /// The node's version has no queries.
+    /// Not used: a node that needs an upgrade is offline.
     TooOld,
     /// The node did not respond in time.
     Unreachable,
