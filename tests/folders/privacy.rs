@@ -85,11 +85,11 @@ fn rules_mean_what_they_mean_to_git_in_each_encoding_of_notepad() {
     let utf16 = |bytes: fn(u16) -> [u8; 2]| {
         format!("\u{feff}{rules}").encode_utf16().flat_map(bytes).collect::<Vec<u8>>()
     };
-    let cp1251 = [b"\xea\xeb\xfe\xf7", &rules.as_bytes()["ключ".len()..]].concat();
+    let cp1251_comment = [b"# \xea\xeb\xfe\xf7\r\n", rules.as_bytes()].concat();
     let utf8 = format!("\u{feff}{rules}").into_bytes();
     let [desk, nas] = sharing(["desk", "nas"]);
     for (n, bytes) in
-        [utf16(u16::to_be_bytes), utf16(u16::to_le_bytes), cp1251, utf8].iter().enumerate()
+        [utf16(u16::to_be_bytes), utf16(u16::to_le_bytes), cp1251_comment, utf8].iter().enumerate()
     {
         fs::write(desk.at("rules"), bytes).expect("written");
         desk.sh("mv rules notes/.kithignore");

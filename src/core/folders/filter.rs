@@ -11,7 +11,6 @@ use std::collections::btree_set::Range;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use encoding_rs::Encoding;
 use kith_base::text::typed::decode;
 use kith_pieces::names::real_path;
 use serde::{Deserialize, Serialize};
@@ -38,24 +37,6 @@ pub const GIT_RULES_FILE: &str = ".gitignore";
 /// Maximum size of [`RULES_FILE`].
 pub const RULES_BYTES_MAX: usize = 1 << 20;
 
-/// The "ANSI" code pages of Windows. A file does not say which one it uses, so a rule applies in all of them.
-const CODE_PAGES: [&Encoding; 14] = [
-    encoding_rs::WINDOWS_874,
-    encoding_rs::WINDOWS_1250,
-    encoding_rs::WINDOWS_1251,
-    encoding_rs::WINDOWS_1252,
-    encoding_rs::WINDOWS_1253,
-    encoding_rs::WINDOWS_1254,
-    encoding_rs::WINDOWS_1255,
-    encoding_rs::WINDOWS_1256,
-    encoding_rs::WINDOWS_1257,
-    encoding_rs::WINDOWS_1258,
-    encoding_rs::SHIFT_JIS,
-    encoding_rs::GBK,
-    encoding_rs::BIG5,
-    encoding_rs::EUC_KR,
-];
-
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadRules {
     #[error("it is larger than 1 MiB")]
@@ -63,6 +44,9 @@ pub enum BadRules {
     /// The file is binary, damaged UTF-16, or UTF-16 without a byte order mark.
     #[error("it is not valid text; save it as UTF-8")]
     NotText,
+    /// The rule in this line is in some code page, so it is unknown which names it means.
+    #[error("its line {0} is not UTF-8; save it as UTF-8")]
+    Ambiguous(usize),
     /// The folder has too many rule files.
     #[error("the folder has more than 10,000 rule files, or more than 16 MiB of rules")]
     TooMany,
@@ -77,6 +61,8 @@ pub enum BadRules {
 pub struct Rules {
     text: Arc<[u8]>,
     patterns: Arc<Patterns>,
+    /// The line of the first rule that is not UTF-8. Only a stored version can have one.
+    ambiguous: Option<usize>,
 }
 
 impl PartialEq for Rules {
@@ -91,7 +77,7 @@ impl TryFrom<Vec<u8>> for Rules {
     type Error = BadRules;
 
     fn try_from(text: Vec<u8>) -> Result<Rules, BadRules> {
-        Rules::parse(&text)
+        Rules::stored(&text)
     }
 }
 
@@ -102,24 +88,51 @@ impl From<Rules> for Vec<u8> {
 }
 
 impl Rules {
-    /// Reads the file as git reads `.gitignore`. UTF-16 and Windows code pages are understood, too.
+    /// Reads the file as git reads `.gitignore`. UTF-16 is understood, too, and comments may hold
+    /// any bytes.
     pub fn parse(bytes: &[u8]) -> Result<Rules, BadRules> {
+        let rules = Rules::stored(bytes)?;
+        rules.ambiguous.map_or(Ok(rules), |line| Err(BadRules::Ambiguous(line)))
+    }
+
+    /// Reads a version that has been in force. Releases up to 0.6 obeyed rules in code pages, and
+    /// what those have ignored must stay private.
+    fn stored(bytes: &[u8]) -> Result<Rules, BadRules> {
         if bytes.len() > RULES_BYTES_MAX {
             return Err(BadRules::TooLarge);
         }
+        let mut ambiguous = None;
         let mut text = match decode(bytes) {
             Ok(text) => text.into_bytes(),
             Err(_) if matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) => {
                 return Err(BadRules::NotText);
             }
-            Err(_) => bytes.split(|byte| b"\r\n".contains(byte)).flat_map(readings).collect(),
+            Err(_) => {
+                let mut text = Vec::new();
+                let lines = bytes
+                    .strip_prefix(b"\xef\xbb\xbf")
+                    .unwrap_or(bytes)
+                    .split(|byte| *byte == b'\n');
+                for (line, number) in lines.zip(1..) {
+                    for rule in line.split(|byte| *byte == b'\r') {
+                        if rule.starts_with(b"#") || std::str::from_utf8(rule).is_ok() {
+                            text.extend(rule);
+                        } else {
+                            ambiguous.get_or_insert(number);
+                            text.extend(widened(rule));
+                        }
+                        text.push(b'\n');
+                    }
+                }
+                text
+            }
         };
-        if text.contains(&0) {
+        if text.contains(&0) || ambiguous.is_some() && bytes.contains(&0) {
             return Err(BadRules::NotText);
         }
         // No synced name has a control character, so a carriage return can only end a line.
         text.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
-        Ok(Rules { text: bytes.into(), patterns: Arc::new(Patterns::parse(&text)) })
+        Ok(Rules { text: bytes.into(), patterns: Arc::new(Patterns::parse(&text)), ambiguous })
     }
 
     fn text(&self) -> &[u8] {
@@ -250,16 +263,18 @@ pub struct Ignoring {
     pub litter: bool,
 }
 
-/// A line as it is, and what it means in each code page if it is not UTF-8. Each reading ends with a newline.
-fn readings(line: &[u8]) -> Vec<u8> {
-    let mut lines = BTreeSet::from([line.to_vec()]);
-    if std::str::from_utf8(line).is_err() {
-        let decoded = CODE_PAGES
-            .iter()
-            .filter_map(|page| page.decode_without_bom_handling_and_without_replacement(line));
-        lines.extend(decoded.map(|text| text.as_bytes().to_vec()));
+/// A rule that ignores whatever this one may mean in any code page. An exception is dropped.
+fn widened(rule: &[u8]) -> Vec<u8> {
+    if rule.starts_with(b"!") {
+        return Vec::new();
     }
-    lines.into_iter().flat_map(|line| line.into_iter().chain([b'\n'])).collect()
+    let names = rule.split(|byte| *byte == b'/').map(|name| match name {
+        _ if name.is_ascii() => name,
+        // A set such as `[äa]` matches plain names, too.
+        _ if name.contains(&b'[') => b"*",
+        _ => b"*[! -~]*",
+    });
+    Vec::from_iter(names).join(&b'/')
 }
 
 /// What a path is on one device. The states are ordered by how much of it is synced.
@@ -469,12 +484,33 @@ mod tests {
             "\u{feff}Schlüssel\r\n".into(),
             units().flat_map(u16::to_le_bytes).collect(),
             units().flat_map(u16::to_be_bytes).collect(),
-            b"# f\xfcr mich\r\nSchl\xfcssel\r\n".into(),
+            [b"# f\xfcr mich\r\n", "Schlüssel\r\n".as_bytes()].concat(),
         ];
         for file in files {
             assert!(ignores(&file, "Schlüssel") && !ignores(&file, "Schlussel"), "{file:?}");
         }
-        assert!(ignores(b"\xea\xeb\xfe\xf7\r\n", "ключ"));
+    }
+
+    #[test]
+    fn a_rule_in_a_code_page_is_refused_with_its_line() {
+        let refused = Rules::parse(b"# f\xfcr mich\r\n*.key\r\nSchl\xfcssel\r\n").unwrap_err();
+        assert_eq!(refused.to_string(), "its line 3 is not UTF-8; save it as UTF-8");
+    }
+
+    #[test]
+    fn a_stored_rule_in_a_code_page_still_ignores_all_that_it_did() {
+        for (text, path) in [
+            (&b"Schl\xfcssel\r\n"[..], "d/Schlüssel"),
+            (b"/\xea\xeb\xfe\xf7/*.txt", "ключ/a.txt"),
+            // In Shift JIS, the second byte of this character is a backslash.
+            (b"\x95\\/", "表/a"),
+            (b"b[\xe4a]r", "bar"),
+            (b"*.key\n!\xe4.key", "ö.key"),
+        ] {
+            let rules = Rules::try_from(text.to_vec()).expect("stored rules open");
+            assert_eq!(rules.ignores("x/y.md", false), text.contains(&b'['), "{path}");
+            assert!(rules.ignores(path, false), "{path}");
+        }
     }
 
     #[test]
@@ -552,6 +588,7 @@ mod tests {
             file.extend(b"\n\nsecret\n");
             match Rules::parse(&file) {
                 Ok(rules) => prop_assert!(rules.ignores("a/secret", false)),
+                Err(BadRules::Ambiguous(_)) => prop_assert!(std::str::from_utf8(&file).is_err()),
                 Err(_) => prop_assert!(file.contains(&0)),
             }
         }

@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
 pub(super) use self::rules::{Covered, Replaced, link_to_rules};
 use super::site::Site;
 use super::tables::{Item, Tables};
-use crate::database::DbError;
+use crate::database::{DbError, encode};
 use crate::{boot_ms, paths, unix_ms};
 
 /// The file in [`OWN_DIRECTORY`] that says which folder this is. Without it, the root counts as missing.
@@ -44,14 +44,15 @@ pub(super) struct Saved {
     /// Paths that were ignored here until another member changed the rules, or their file went missing, and
     /// private files that were renamed.
     pub withheld: BTreeSet<String>,
-    /// The root's part of [`Privacy::files`], where version 0.3.0 keeps it: the replaced texts and the last one.
+    /// The root's part of [`Privacy::files`] as releases up to 0.6 saved it: the replaced texts and
+    /// the last one. They are only read.
     replaced_rules: Vec<Vec<u8>>,
     last_rules: Vec<u8>,
     /// The highest number that [`EXCLUSIONS`] has had.
     exclusions: u64,
 }
 
-/// The part of a [`Guard`] that is saved apart from [`Saved`], because version 0.3.0 does not know it.
+/// The part of a [`Guard`] that is saved apart from [`Saved`], and repeated in the folder.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Privacy {
     /// Grows with each change. If the record in the folder has a higher one, the state was rolled back.
@@ -107,12 +108,18 @@ pub(super) struct Guard {
 
 impl Guard {
     pub fn load(tables: &Tables, id: &FolderId) -> Result<Guard, DbError> {
-        let saved: Saved = tables.item(id, Item::Guard)?.unwrap_or_default();
+        let mut saved: Saved = tables.item(id, Item::Guard)?.unwrap_or_default();
         let mut privacy = Privacy::load(tables, id)?;
-        privacy.files.set_root_texts(&saved.last_rules, &saved.replaced_rules);
+        let last = std::mem::take(&mut saved.last_rules);
+        let replaced = std::mem::take(&mut saved.replaced_rules);
+        let has_root_texts = !last.is_empty() || !replaced.is_empty();
+        if has_root_texts {
+            privacy.files.set_root_texts(&last, &replaced);
+        }
         Ok(Guard {
             saved,
             privacy,
+            privacy_dirty: has_root_texts,
             generation: tables.item(id, Item::Generation)?.unwrap_or(0),
             tracked: tracked::Tracked::load(tables, id)?,
             ..Guard::default()
@@ -304,24 +311,22 @@ impl Site {
     }
 
     fn save_guard(&self, guard: &mut Guard) -> Result<(), DbError> {
-        if guard.privacy_dirty {
-            (guard.saved.last_rules, guard.saved.replaced_rules) = guard.privacy.files.root_texts();
-        }
         guard.dirty |= guard.observed || guard.privacy_dirty;
-        // Paths are saved as withheld before the rules that covered them are dropped.
-        if guard.dirty {
-            self.tables().put_item(&self.id, Item::Guard, &guard.saved)?;
-            guard.dirty = false;
-        }
         if guard.privacy_dirty {
             self.prune_marks(guard);
             if guard.compared {
                 guard.privacy.serial = guard.privacy.serial.saturating_add(1).max(unix_ms());
             }
-            self.tables().put_item(&self.id, Item::Privacy, &guard.privacy)?;
+            // Paths are saved as withheld together with the end of the rules that covered them.
+            let items =
+                [(Item::Guard, encode(&guard.saved)), (Item::Privacy, encode(&guard.privacy))];
+            self.tables().put_items(&self.id, &items)?;
             guard.privacy_dirty = false;
             guard.unrecorded = true;
+        } else if guard.dirty {
+            self.tables().put_item(&self.id, Item::Guard, &guard.saved)?;
         }
+        guard.dirty = false;
         guard.tracked.save(self.tables(), &self.id)?;
         if guard.unrecorded && guard.compared {
             match self.write_record(guard) {

@@ -41,11 +41,13 @@ impl NotText {
 
 /// Reads the text of a file: UTF-8, or UTF-16 if the file begins with its byte order mark. The result has no mark.
 pub fn decode(bytes: &[u8]) -> Result<String, NotText> {
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        _ => utf8(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes)).map(ToOwned::to_owned),
+    let (text, encoding, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    if !is_malformed {
+        return Ok(text.into_owned());
     }
+    let expected = if encoding == encoding_rs::UTF_8 { "UTF-8" } else { "UTF-16" };
+    let before = text.split(char::REPLACEMENT_CHARACTER).next().unwrap_or_default();
+    Err(NotText::after(before, expected))
 }
 
 /// Reads the text of an argument or an environment variable, which must be UTF-8. Does not look for a byte order mark,
@@ -55,18 +57,6 @@ pub fn utf8(bytes: &[u8]) -> Result<&str, NotText> {
         let good = &bytes[..error.valid_up_to()];
         NotText::after(&String::from_utf8_lossy(good), "UTF-8")
     })
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, NotText> {
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let mut text = String::with_capacity(pairs.len());
-    for c in char::decode_utf16(pairs.iter().map(|pair| unit(*pair))) {
-        match c {
-            Ok(c) => text.push(c),
-            Err(_) => return Err(NotText::after(&text, "UTF-16")),
-        }
-    }
-    if rest.is_empty() { Ok(text) } else { Err(NotText::after(&text, "UTF-16")) }
 }
 
 const QUOTES: [(char, char); 9] = [

@@ -119,7 +119,7 @@ impl RuleFiles {
 
     fn observe_text(&mut self, path: &str, text: &[u8], now_ms: u64) -> Result<bool, BadRules> {
         match self.files.get_mut(path) {
-            Some(file) if file.rules.text() == text => {
+            Some(file) if file.rules.text() == text && file.rules.ambiguous.is_none() => {
                 file.read = true;
                 return Ok(std::mem::take(&mut file.missing));
             }
@@ -317,20 +317,12 @@ impl RuleFiles {
         tree
     }
 
-    /// The last and the replaced texts of the root's file.
-    pub fn root_texts(&self) -> (Vec<u8>, Vec<Vec<u8>>) {
-        let texts = |file: &RuleFile| {
-            let replaced = file.replaced.iter().map(|rules| rules.text().to_vec());
-            (file.rules.text().to_vec(), replaced.collect())
-        };
-        self.files.get(RULES_FILE).map(texts).unwrap_or_default()
-    }
-
-    /// The reverse of [`RuleFiles::root_texts`]. These texts were in force, so they can be read.
+    /// Takes the last and the replaced texts of the root's file. They were in force, so they can be
+    /// read.
     pub fn set_root_texts(&mut self, last: &[u8], replaced: &[Vec<u8>]) {
         let file = self.files.entry(RULES_FILE.into()).or_default();
-        file.rules = Rules::parse(last).unwrap_or_default();
-        file.replaced = replaced.iter().filter_map(|text| Rules::parse(text).ok()).collect();
+        file.rules = Rules::stored(last).unwrap_or_default();
+        file.replaced = replaced.iter().filter_map(|text| Rules::stored(text).ok()).collect();
     }
 
     /// Takes over what a later state knew, after a rollback.
@@ -384,6 +376,19 @@ mod tests {
             files.drop_replaced();
             assert!(!ignores(&files, "d/id.key"));
         }
+    }
+
+    #[test]
+    fn a_stored_file_in_a_code_page_is_unreadable_until_it_is_saved_as_utf_8() {
+        let text = b"Schl\xfcssel\n";
+        let mut files = RuleFiles::default();
+        files.set_root_texts(text, &[]);
+        let mut files: RuleFiles =
+            postcard::from_bytes(&postcard::to_stdvec(&files).unwrap()).unwrap();
+        assert_eq!(files.observe(RULES_FILE, Some(text), None, 0), Err(BadRules::Ambiguous(1)));
+        assert!(ignores(&files, "Schlüssel"));
+        assert_eq!(files.observe(RULES_FILE, Some("Schlüssel".as_bytes()), None, 0), Ok(true));
+        assert!(ignores(&files, "Schlüssel") && !ignores(&files, "Bücher"));
     }
 
     #[test]

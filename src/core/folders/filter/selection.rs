@@ -11,7 +11,7 @@ use crate::index::above;
 
 /// The rules that `folder include`, `exclude` and `free` have made. The deepest one decides.
 ///
-/// Only `excluded` is encoded, because older versions store nothing else in its place.
+/// Only `excluded` is encoded, because the rest is saved in other items.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Selection {
     /// Paths that are not synced here.
