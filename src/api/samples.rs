@@ -498,7 +498,7 @@ pub fn folder_offer() -> kith_folders::sharing::OfferRow {
     let name = Text::first_of("photos");
     let offer =
         Offer { number: 1, key: FolderKey::Read([8; 32]), name, writers: Default::default() };
-    OfferRow { from: id(2), offer, upgrade: false, size: None }
+    OfferRow { from: id(2), offer, upgrade: false, from_replica: false, size: None }
 }
 
 pub fn folder_ticket() -> FolderTicket {

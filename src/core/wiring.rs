@@ -7,7 +7,6 @@ use kith_folders::event as folders;
 use kith_mail::event as courier;
 use kith_mesh::access::Access;
 use kith_mesh::query::QueryEvent;
-use kith_mesh::record::{COPIES, DELTAS, FOLDERS, HISTORY, REMOVALS, REPLICAS, Record, SHARING};
 use kith_mesh::{NodeId, failure_detector, peers, topology};
 use kith_pieces::event as exchange;
 use kith_streams::forwarder;
@@ -104,23 +103,6 @@ pub fn access(access: &Arc<Access>) -> Vec<Signal> {
     ]
 }
 
-/// The signal that tells the folders core of a new link. The peer's card says whether the peer understands frames about
-/// folders.
-fn folders_link_up(peer: NodeId, card: &Record, relayed: bool) -> Signal {
-    let speaks = |capability: &str| card.card().is_some_and(|card| card.speaks(capability));
-    Signal::Folders(folders::Event::LinkUp {
-        peer,
-        speaks: speaks(FOLDERS),
-        history: speaks(HISTORY),
-        sharing: speaks(SHARING),
-        deltas: speaks(DELTAS),
-        removals: speaks(REMOVALS),
-        replicas: speaks(REPLICAS),
-        copies: speaks(COPIES),
-        relayed,
-    })
-}
-
 /// The events of other cores that an effect of [`kith_members`] causes. The result is empty for an effect that the
 /// caller performs itself.
 pub fn members(effect: kith_members::Effect) -> Vec<Signal> {
@@ -147,7 +129,7 @@ pub fn peers(effect: peers::Effect) -> Vec<Signal> {
             Signal::FailureDetector(failure_detector::Event::LinkUp { peer, dir, rtt_us }),
             Signal::FailureDetector(failure_detector::Event::Cards(vec![card.clone()])),
             Signal::Members(kith_members::Event::LinkUp { peer }),
-            folders_link_up(peer, &card, false),
+            Signal::Folders(folders::Event::LinkUp { peer, relayed: false }),
             Signal::Forwarder(forwarder::Event::LinkUp { peer, card: card.clone(), direct: true }),
             Signal::Topology(topology::Event::LinkUp { peer, dir, rtt_us, addr, card }),
             Signal::Exchange(exchange::Event::LinkUp { peer, rtt_us }),
@@ -174,7 +156,7 @@ pub fn peers(effect: peers::Effect) -> Vec<Signal> {
             Signal::FailureDetector(failure_detector::Event::Cards(vec![card.clone()])),
             Signal::Exchange(exchange::Event::LinkUp { peer, rtt_us: 0 }),
             Signal::Members(kith_members::Event::LinkUp { peer }),
-            folders_link_up(peer, &card, true),
+            Signal::Folders(folders::Event::LinkUp { peer, relayed: true }),
             Signal::Topology(topology::Event::Query(QueryEvent::RelayedUp(peer))),
             Signal::Forwarder(forwarder::Event::LinkUp { peer, card, direct: false }),
         ],

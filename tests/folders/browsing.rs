@@ -69,7 +69,7 @@ fn a_folder_on_demand_downloads_nothing_and_lists_searches_and_reads_everything(
         (&listed["entries"][0]["bytes"], &listed["bytes"]),
         (&300_000.into(), &300_004.into())
     );
-    assert!(listed["folders"].is_array(), "the released fields stay");
+    assert!(listed.get("folders").is_none(), "it lists only the directory");
     assert!(!ls(&lap, &["notes/2024", "--sort", "name"]).to_string().contains("ticket"));
     let shown = lap.folder(&["ls", "notes/"]);
     assert!(

@@ -2,6 +2,7 @@
 
 mod bad_input;
 mod git;
+mod keys;
 mod recovery;
 mod secrecy;
 mod storage;

@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
 use kith_core::wire::bounded::{List, Text};
+use kith_core::wire::compression::{CompressedFrame, decompress_frame};
 use kith_core::wire::{BlockHeader, Frame, GIVE_BYTES, decode, encode, is_block};
 use kith_folders::delta::Slices;
 use kith_folders::entry::Content;
@@ -82,7 +83,7 @@ impl FolderPeer {
     /// The frame that proves that this peer has the key.
     pub fn proof(&self, key: &FolderKey) -> FolderFrame {
         FolderFrame::Join {
-            folder: key.id(),
+            folder: Some(key.id()),
             proof: key.proof(&self.id, &self.node),
             known: true,
             writer: key.writer_proof(&self.id, &self.node),
@@ -106,8 +107,8 @@ impl FolderPeer {
         self.thread.as_ref().is_none_or(JoinHandle::is_finished)
     }
 
-    /// Requests a part of a file. Returns whatever content the node sends, or none if it refuses. A bundle
-    /// must get the same answer, and the parts of a delta transfer the same access.
+    /// Requests a part of a file. Returns whatever content the node sends, or none if it refuses. A request
+    /// that is not urgent must get the same answer, and the parts of a delta transfer the same access.
     pub fn ask(
         &mut self,
         folder: FolderId,
@@ -116,17 +117,12 @@ impl FolderPeer {
         part: Part,
     ) -> Option<Vec<u8>> {
         let path = Text::first_of(path);
-        let given = self.request(|request| FolderFrame::Ask {
-            request,
-            folder,
-            path: path.clone(),
-            content,
-            part,
-        });
-        let mut bundled = |part| {
+        let mut ask = |part, urgent| {
             let parts = List::first_of([(path.clone(), content, part)]);
-            self.request(|request| FolderFrame::AskMany { request, folder, parts })
+            self.request(|request| FolderFrame::Ask { request, folder, parts, urgent })
         };
+        let given = ask(part, true);
+        let mut bundled = |part| ask(part, false);
         assert_eq!(bundled(part), given);
         if let Part::Piece(piece) = part {
             assert_eq!(bundled(Part::Slices(piece, Slices([u64::MAX; 2]))), given);
@@ -193,7 +189,13 @@ async fn converse(
                 heard.content.extend(&frame[1 + GIVE_BYTES..]);
                 continue;
             }
-            match decode(&frame).expect("the node speaks well") {
+            let frame = match decode(&frame).expect("the node speaks well") {
+                Frame::Compressed(CompressedFrame::Folders { bytes, data }) => {
+                    Frame::Folders(decompress_frame(bytes, &data).expect("it compresses well"))
+                }
+                frame => frame,
+            };
+            match frame {
                 Frame::Beat(HeartbeatMessage::Ping { sent_us, root, .. }) => {
                     let pong = Frame::Beat(HeartbeatMessage::Pong { sent_us, root });
                     reply.send(encode(&pong).expect("encodes").to_vec()).ok()?;

@@ -152,24 +152,34 @@ impl Shared {
         let cursor = Cursor::Past(Text::first_of("../.."), u64::MAX);
         let page = Some(page([listed("diary", PLANTED, u64::MAX)], None));
         vec![
-            FolderFrame::Join { folder, proof: [7; 32], known: false, writer: Some([7; 32]) },
+            FolderFrame::Join {
+                folder: Some(folder),
+                proof: [7; 32],
+                known: false,
+                writer: Some([7; 32]),
+            },
             FolderFrame::Digest { folder, buckets: List::first_of((0..n % 2_000).map(|i| i ^ n)) },
             self.entries([("..", entry(Kind::Directory))]),
             FolderFrame::Taken { folder, number: most - n as u32 },
-            FolderFrame::AskMany {
+            FolderFrame::Ask {
+                urgent: false,
                 request: n | 1 << 50,
                 folder,
                 parts: List::first_of([(path.clone(), content, Part::Chunks(most))]),
             },
-            FolderFrame::Ask { request: n, folder, path, content, part: Part::Piece(most) },
+            FolderFrame::Ask {
+                request: n,
+                folder,
+                parts: List::first_of([(path, content, Part::Piece(most))]),
+                urgent: true,
+            },
             FolderFrame::Nope { request: n | 1 << 63, why: Reject::Busy },
             FolderFrame::Members { folder, members: List::default() },
-            FolderFrame::Status { folder, status },
             FolderFrame::Report { folder, status, statement: Box::new(statement) },
             FolderFrame::AskHistory { folder, query: n, path: Text::default(), cursor },
             FolderFrame::History { folder, query: n, now_ms: u64::MAX, page },
             FolderFrame::Gone { folder, why: Absence::Stopped },
-            FolderFrame::Leave { folder },
+            FolderFrame::Gone { folder, why: Absence::Unshared },
         ]
     }
 
@@ -280,7 +290,9 @@ fn silent() -> Answer {
 /// Answers each request with this text.
 fn serving(text: &'static str) -> Answer {
     Box::new(move |frame| match frame {
-        FolderFrame::Ask { request, .. } => blocks(*request, text.as_bytes()),
+        FolderFrame::Ask { request, parts, .. } => {
+            blocks(*request, text.repeat(parts.len()).as_bytes())
+        }
         _ => Vec::new(),
     })
 }
@@ -385,7 +397,7 @@ fn a_peer_without_the_ticket_learns_nothing_and_changes_nothing() {
     let tells_nothing = |frame: &FolderFrame| {
         matches!(
             frame,
-            FolderFrame::BlindJoin { .. } | FolderFrame::Nope { why: Reject::Absent, .. }
+            FolderFrame::Join { folder: None, .. } | FolderFrame::Nope { why: Reject::Absent, .. }
         )
     };
     assert!(peer.frames().iter().all(tells_nothing), "{:#?}", peer.frames());
@@ -400,7 +412,7 @@ fn a_read_only_member_gets_current_files_only_and_changes_nothing() {
     let folder = shared.folder;
     let mut peer = shared.peer(Role::Reader, serving(PLANTED));
     let FolderFrame::Join { proof, .. } = peer.proof(&shared.key.reader()) else { unreachable!() };
-    peer.send(FolderFrame::Join { folder, proof, known: false, writer: Some(proof) });
+    peer.send(FolderFrame::Join { folder: Some(folder), proof, known: false, writer: Some(proof) });
     peer.send(FolderFrame::Members { folder, members: List::first_of([peer.id]) });
     let planted = entry(file(content_of(PLANTED)));
     peer.send(shared.entries(["new", "diary", ".kithignore"].map(|path| (path, planted.clone()))));
@@ -548,8 +560,9 @@ fn invalid_versions_and_sizes_are_ignored_and_extreme_ones_lose_no_later_edit() 
 fn content_that_does_not_match_its_hash_never_appears() {
     let shared = Shared::start();
     let wrong: Answer = Box::new(|frame| match frame {
-        FolderFrame::Ask { request, content, part, .. } => {
-            blocks(*request, &vec![b'x'; content.part_bytes(*part) as usize])
+        FolderFrame::Ask { request, parts, .. } => {
+            let bytes = parts.iter().map(|(_, content, part)| content.part_bytes(*part) as usize);
+            blocks(*request, &vec![b'x'; bytes.sum()])
         }
         _ => Vec::new(),
     });

@@ -121,6 +121,7 @@ export async function answer(world, method, path, asked, query) {
       if (arg === "include") folder.excluded = [];
       return [200, { name: folder.name, path: folder.path, count: 0, bytes: 0 }];
     }
+    if (path === "folders/ticket") return [200, { ticket: folderTicketOf(asked.folder.split("/").at(-1)) }];
     if (path === "folders/leave") {
       world.folders = world.folders.filter((folder) => folder.path !== asked.folder);
       return [200, { path: asked.folder }];
@@ -129,9 +130,9 @@ export async function answer(world, method, path, asked, query) {
       asked.path = asked.path.replace(/^~\//, "/home/alice/");
       if (!asked.path.startsWith("/")) return [400, failure("usage", "cannot read the request", `the path "${asked.path}" is not absolute`, "send the whole path, from the root")];
       const name = asked.path.split("/").at(-1);
-      const folder = { ...world.folders[0], name, path: asked.path, state: asked.ticket ? "syncing" : "scanning", wanted: asked.ticket ? 12 : 0, files: 0, bytes: 0, conflicts: 0, receive_only: asked.receive_only, ticket: asked.ticket ?? folderTicketOf(name) };
+      const folder = { ...world.folders[0], name, path: asked.path, state: asked.ticket ? "syncing" : "scanning", wanted: asked.ticket ? 12 : 0, files: 0, bytes: 0, conflicts: 0, receive_only: asked.receive_only };
       world.folders.push(folder);
-      return [200, { ticket: folder.ticket }];
+      return [200, { ticket: asked.ticket ?? folderTicketOf(name) }];
     }
     if (head === "settings") {
       const row = SETTINGS.find((row) => row.key === asked.key);

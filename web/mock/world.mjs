@@ -139,13 +139,17 @@ export class World {
     this.transfers.set(3, { ...base, transfer: 3, kind: "get", phase: "seeking", file_id: null, name: "", path: "/srv", bytes: 0, bytes_done: 0, pieces: 0, pieces_done: 0, bytes_per_second: 0, eta_s: null, bottleneck: "no holder in reach", ticket: null });
     this.transfers.set(4, { ...base, transfer: 4, kind: "get", phase: "failed", name: "backup.zip", path: "/srv/backup.zip", bytes: 52_428_800, bytes_done: 10_485_760, pieces: 50, pieces_done: 10, bytes_per_second: 0, eta_s: null, problem: "/srv/backup.zip is there already; get it with force, or name another place" });
     const safety = { copies: 3, only_here: 0, only_here_since_ms: null, only_here_paths: [], has_backup: true, backup_ms: Date.now() - 200_000 };
-    const shared = (name, more) => ({ name, path: `/home/alice/${name}`, state: "up_to_date", receive_only: false, files: 1204, bytes: 325_058_560, wanted: 0, conflicts: 0, with: [bob, carol].filter(Boolean).map((id) => ({ id, label: this.nodes.get(id).label })), changed_ms: Date.now() - 200_000, problem: null, ticket: folderTicketOf(name), safety, ...more });
+    const complete = { state: "complete", as_of_ms: null, why: null };
+    const lists = ["members", "notices", "waiting", "left_out", "local_paths", "holds", "alerts", "busy", "excluded", "included", "freed", "unselected", "withheld"];
+    const history = { versions: 0, bytes: 0, max_bytes: 10_737_418_240, fills_disk: false };
+    const defaults = { ...Object.fromEntries(lists.map((name) => [name, []])), received: complete, history, failing: 0, local_changes: 0, paused: false, confirm_deletes: false, gitignore: false, ignore_litter: false, on_demand: false };
+    const shared = (name, more) => ({ name, path: `/home/alice/${name}`, state: "up_to_date", receive_only: false, files: 1204, bytes: 325_058_560, wanted: 0, conflicts: 0, with: [bob, carol].filter(Boolean).map((id) => ({ id, label: this.nodes.get(id).label })), changed_ms: Date.now() - 200_000, problem: null, safety, ...defaults, ...more });
     this.folders = [
       shared("notes", { conflicts: 1, left_out: ["old\nlist.txt: its name cannot be shared: it has a control character in it (U+000A)"] }),
       shared("photos", { state: "syncing", wanted: 20_380, files: 61_204, bytes: 214_748_364_800, problem: "2026/a:b.jpg: this disk does not take the name", waiting: ["2026/a:b.jpg: this disk does not take the name", "2026/c:d.jpg: this disk does not take the name"] }),
       shared("old disk", { path: "/media/disk/old", state: "missing", with: [], changed_ms: null, problem: "/media/disk/old is not there: nothing in it counts as deleted" }),
       shared("thesis", {
-        members: [{ id: bob, label: "bob", presence: "offline", writer: true, last_contact_ms: Date.now() - 7_200_000, backlog: 41, failing: 0, differing: 0, partial: false, legacy: false }].filter((member) => member.id),
+        members: [{ id: bob, label: "bob", presence: "offline", writer: true, last_contact_ms: Date.now() - 7_200_000, backlog: 41, failing: 0, differing: 0, partial: false, legacy: false, copy: { ...complete, state: "incomplete" }, has_local_files: false, copied_to: [] }].filter((member) => member.id),
         history: { versions: 41, bytes: 9_437_184, max_bytes: 10_737_418_240, fills_disk: false },
         excluded: ["scans"],
         notices: [{ kind: "mass_change", problem: true, text: "mass change: alice deleted 41 files", fixes: [

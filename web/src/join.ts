@@ -4,7 +4,7 @@ import { post } from "./api";
 import { browseButton, home } from "./browse";
 import { formDialog } from "./dialog";
 import { FOLDER_OPTIONS } from "./folders/actions";
-import type { AddedFolder } from "./shapes";
+import type { FolderTickets } from "./shapes";
 import { said } from "./toast";
 import { visible } from "./words";
 
@@ -19,7 +19,7 @@ export function joinFolder({ ticket, name }: { ticket?: string; name?: string },
   ];
   const dialog = formDialog(`Join ${called}`, words, fields, "Join", async (data) => {
     const path = String(data.get("path")).trim();
-    await post<AddedFolder>("folders", { path, ticket: ticket ?? String(data.get("ticket")).trim(), receive_only: data.get("receive_only") !== null, confirm_deletes: data.get("confirm_deletes") !== null });
+    await post<FolderTickets>("folders", { path, ticket: ticket ?? String(data.get("ticket")).trim(), receive_only: data.get("receive_only") !== null, confirm_deletes: data.get("confirm_deletes") !== null });
     said(`Joined. Syncing to ${visible(path, 200)}`);
     joined();
   }, "join folder");

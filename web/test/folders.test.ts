@@ -4,10 +4,11 @@ import { excludedLines, extentOf, freedLines, isSettled, localInput, memberLine,
 import type { Folder, MemberProgress } from "../src/shapes";
 import states from "./folder-states.json";
 
-const bob: MemberProgress = { id: "2".repeat(64), label: "bob", presence: "online", writer: true, backlog: 0, failing: 0, differing: 0, partial: false, legacy: false };
+const bob: MemberProgress = { id: "2".repeat(64), label: "bob", presence: "online", writer: true, backlog: 0, failing: 0, differing: 0, partial: false, legacy: false,
+  copy: { state: "complete" }, has_local_files: true, copied_to: [] };
 
 test("states have the same labels as on the command line", () => {
-  expect(Object.values(states).map((folder) => stateWords(folder as Folder))).toEqual(Object.keys(states));
+  expect(Object.values(states).map((folder) => stateWords({ received: { state: "complete" }, ...folder } as Folder))).toEqual(Object.keys(states));
 });
 
 test("a typed path is relative to the folder", () => {
@@ -16,12 +17,13 @@ test("a typed path is relative to the folder", () => {
 
 test("a member up to date only if it has confirmed that", () => {
   expect(memberLine(bob)).toBe("bob: online · up to date");
-  expect(memberLine({ ...bob, backlog: null, legacy: true })).toBe("bob: online · older version, backlog unknown");
+  expect(memberLine({ ...bob, backlog: null })).toBe("bob: online · backlog unknown");
   expect(memberLine({ ...bob, presence: "offline", backlog: 3, last_contact_ms: 1000 }, 7_201_000)).toBe("bob: offline · needs up to 3 changes · last contact 2 h ago");
 });
 
 test("a restore names its failures and the members that were not asked", () => {
-  const line = restoreLine({ replaced_ms: 0, restored: 2, bytes: 9, replaced: 1, failed: 1, unasked: [{ id: bob.id, label: "b\u202eob" }] }, true);
+  const none = { files: [], deleted: 0, deleted_paths: [], edited: 0, edited_paths: [], unchanged: 0, approximate: 0, failures: [], undated: [] };
+  const line = restoreLine({ ...none, replaced_ms: 0, restored: 2, bytes: 9, replaced: 1, failed: 1, unasked: [{ id: bob.id, label: "b\u202eob" }] }, true);
   expect(line).toMatch(/^Would restore 2 files .*1 existing file would go to the history.*1 path cannot be restored.*Could not ask b/);
   expect(line).not.toContain("\u202e");
 });
@@ -50,7 +52,7 @@ test("a preset time keeps its milliseconds", () => {
 });
 
 test("files that are on other devices are never counted as none", () => {
-  expect([{ files: 0, bytes: 0 }, { files: 0, bytes: 0, on_demand: true }, { files: 1, bytes: 5, freed: ["2024"] }].map(extentOf))
+  expect([{ files: 0, bytes: 0 }, { files: 0, bytes: 0, on_demand: true }, { files: 1, bytes: 5, freed: ["2024"] }].map((folder) => extentOf({ on_demand: false, freed: [], ...folder })))
     .toEqual(["0 files · 0 B", "all files on demand", "1 file (5 B) here, others on demand"]);
   const unasked = [{ ...bob, why: "is offline" }];
   expect([0, 2].map((files) => totalOf({ files, bytes: 0, here_bytes: 0, unasked }, true))).toEqual(["Number of files unknown", "At least 2 files found · 0 B"]);

@@ -93,9 +93,9 @@ it("tells a full disk from an unknown one", () => {
 });
 
 it("says how many copies a folder has, and when it was backed up", () => {
-  const cases = [undefined, SAFETY, { ...SAFETY, copies: 0, has_backup: true }, { ...SAFETY, has_backup: true, backup_ms: NOW - 2 * HOUR }];
+  const cases = [SAFETY, { ...SAFETY, copies: 0, has_backup: true }, { ...SAFETY, has_backup: true, backup_ms: NOW - 2 * HOUR }];
   expect(cases.map((safety) => copiesLine(safety, NOW)))
-    .toEqual(["", "2 complete copies · no backup", "no confirmed copy · no complete backup yet", "2 complete copies · last backup 2 h ago"]);
+    .toEqual(["2 complete copies · no backup", "no confirmed copy · no complete backup yet", "2 complete copies · last backup 2 h ago"]);
 });
 
 it("says which changes are only here, and for how long", () => {

@@ -7,7 +7,7 @@ import type { MemberProgress, ReplicaVerified } from "../src/shapes";
 
 const NAS = { id: "1", label: "nas" };
 
-const line = (replica: object): string => memberLine({ ...NAS, presence: "online", backlog: 2, writer: false, replica } as MemberProgress, 61_000);
+const line = (replica: object): string => memberLine({ ...NAS, presence: "online", backlog: 2, writer: false, copy: { state: "incomplete" }, replica } as MemberProgress, 61_000);
 
 it("describes a replica as encrypted, with what it has reported", () => {
   expect(line({ bytes: 0, max_bytes: 2 ** 30, keep_s: 86_400, verified_ms: 1000 }))

@@ -13,7 +13,6 @@ use kith_folders::replica::protocol::Denial;
 use kith_health::Kind;
 use kith_mesh::NodeId;
 use kith_mesh::access::Access;
-use kith_mesh::record::HEIRS;
 use kith_store::replicas::ReplicaStore;
 use kith_text::escape;
 use tokio::sync::{Semaphore, watch};
@@ -91,14 +90,12 @@ impl Folders {
     /// Tells each linked device which replicas it has inherited, if that has changed.
     pub(super) fn tell_heirs(&mut self) {
         let Some(roster) = self.hosting.access.borrow().roster.clone() else { return };
-        let graph = self.ports.graph.borrow().clone();
         let heirs = roster.successors.values().chain(roster.retiring.values());
         let rows = self.ports.hosted.rows();
         for heir in heirs.filter(|_| !rows.is_empty()) {
             let stored = rows.iter().filter(|row| row.hosted.directory().is_some());
             let stored = stored.map(|row| (row.folder, &*row.hosted.name, row.hosted.from));
             if self.links.contains_key(heir)
-                && graph.node(heir).is_some_and(|node| node.card.speaks(HEIRS))
                 && let Some(folders) = inheritance::for_peer(heir, &roster, stored)
                 && self.hosting.heirs.insert(*heir, folders.clone()).as_ref() != Some(&folders)
             {

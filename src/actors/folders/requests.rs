@@ -7,6 +7,7 @@ use kith_base::wire::bounded::{List, Text};
 use kith_core::wiring::Signal;
 use kith_folders::event::Event;
 use kith_folders::filter::Selection;
+use kith_folders::sharing::ShareError;
 use kith_folders::status::LogEntry;
 use kith_folders::ticket::FolderTicket;
 use kith_folders::{FolderId, FolderKey};
@@ -63,8 +64,16 @@ impl Handler<AddFolder> for Folders {
     type Result = Later<FolderTicket>;
 
     fn handle(&mut self, message: AddFolder, ctx: &mut Context<Self>) -> Self::Result {
-        let AddFolder { path, ticket, receive_only, confirm_deletes, gitignore, on_demand, create } =
-            message;
+        let AddFolder {
+            path,
+            ticket,
+            receive_only,
+            confirm_deletes,
+            gitignore,
+            on_demand,
+            create,
+            plain,
+        } = message;
         let (caller, later) = Caller::new();
         let key = match &ticket {
             Some(ticket) => Ok(ticket.key),
@@ -74,6 +83,10 @@ impl Handler<AddFolder> for Folders {
         let me = self.ports.graph.borrow().me;
         let members: Vec<NodeId> =
             members.map(|(member, _)| *member).filter(|member| *member != me).collect();
+        if !plain && members.iter().any(|member| self.core.is_replica(member)) {
+            caller.answer(Err(refused(ShareError::FromReplica)));
+            return later;
+        }
         let call = move |store: &FolderStore| {
             let folder = store
                 .add(&NewFolder {

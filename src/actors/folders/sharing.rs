@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use actix::{Context, Handler, MessageResult};
 use kith_folders::FolderKey;
 use kith_folders::event::Event;
-use kith_folders::sharing::{Offer, ShareBook, ShareError};
+use kith_folders::sharing::{OfferRow, ShareBook, ShareError};
 use kith_mesh::NodeId;
 use kith_store::folders::{AcceptMode, AddError, Destination, FolderStore, OffersFile};
 
@@ -45,7 +45,7 @@ impl Folders {
 
     fn join_offered(
         &mut self,
-        offer: Offer,
+        OfferRow { offer, from, from_replica, .. }: OfferRow,
         to: Destination,
         mode: AcceptMode,
         caller: Caller<PathBuf>,
@@ -60,7 +60,12 @@ impl Folders {
             Ok::<_, AddError>(folder.root())
         };
         self.ports.writer.run(ctx, call, move |actor, joined, ctx| match joined {
-            Ok(root) => actor.open_then(id, ctx, |_, _| caller.answer(Ok(root))),
+            Ok(root) => actor.open_then(id, ctx, move |actor, ctx| {
+                if from_replica {
+                    actor.handle_event(Event::AllowPlain { folder: id, replica: from }, ctx);
+                }
+                caller.answer(Ok(root))
+            }),
             Err(error) => caller.answer(Err(refused(error))),
         });
     }
@@ -126,11 +131,12 @@ impl Handler<AcceptFolder> for Folders {
     type Result = Later<PathBuf>;
 
     fn handle(&mut self, message: AcceptFolder, ctx: &mut Context<Self>) -> Self::Result {
-        let AcceptFolder { folder, to, mode } = message;
+        let AcceptFolder { folder, to, mode, plain } = message;
         let (caller, later) = Caller::new();
         match self.core.offers().into_iter().find(|row| row.offer.key.id() == folder) {
             None => caller.answer(Err(refused(ShareError::NoOffer))),
-            Some(row) if !row.upgrade => self.join_offered(row.offer, to, mode, caller, ctx),
+            Some(row) if row.from_replica && !plain => caller.answer(Err(refused(ShareError::FromReplica))),
+            Some(row) if !row.upgrade => self.join_offered(row, to, mode, caller, ctx),
             Some(_) if mode != AcceptMode::default() || matches!(to, Destination::At { .. }) => caller.answer(Err(refused(
                 "this offer adds write access to an existing folder, so it takes no directory or options",
             ))),

@@ -37,6 +37,8 @@ pub struct AddFolder {
     pub on_demand: bool,
     /// Whether a missing directory is created. If not, it is an error.
     pub create: bool,
+    /// Whether the ticket may name encrypted replicas of other folders.
+    pub plain: bool,
 }
 
 /// To the Folders actor: leave a folder. The files stay on disk. The answer is the folder's path.
@@ -84,6 +86,8 @@ pub struct AcceptFolder {
     /// Where it goes, unless it is here already.
     pub to: Destination,
     pub mode: AcceptMode,
+    /// Whether the sender may read the folder although it is an encrypted replica of another.
+    pub plain: bool,
 }
 
 /// To the Folders actor: restore a file, a directory or a whole folder from the history of this node and its members.
@@ -200,7 +204,7 @@ pub struct ShownFolder {
     /// When something in the folder changed last, in Unix milliseconds; none if nothing has changed since the daemon
     /// started.
     pub changed_ms: Option<u64>,
-    /// The ticket with which other nodes join.
+    /// The ticket with which other nodes join. Only `POST folders/ticket` may show it.
     pub ticket: FolderTicket,
     /// Files here that are not shared, and why; at most 100. Hostile text until it is escaped.
     pub skipped: Vec<(String, String)>,

@@ -34,7 +34,7 @@ pub struct FoldersFlushed {
 }
 
 /// What is known about a copy of a folder.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct FolderCopy {
     /// Whether it is complete.
@@ -47,7 +47,7 @@ pub struct FolderCopy {
 }
 
 /// Whether a copy is complete.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum CopyState {
@@ -56,6 +56,7 @@ pub enum CopyState {
     /// Something is missing.
     Incomplete,
     /// There is no evidence either way.
+    #[default]
     #[serde(other)]
     Unknown,
 }

@@ -50,7 +50,6 @@ pub struct Reverted {
     #[serde(flatten)]
     pub result: FolderResult,
     /// The first 100 changes: added and modified files first, the newest first.
-    #[serde(default)]
     pub changes: Vec<LocalChange>,
 }
 

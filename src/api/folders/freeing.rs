@@ -53,7 +53,6 @@ pub struct Freed {
     /// Their size.
     pub kept_bytes: u64,
     /// How many of them are ignored or excluded.
-    #[serde(default)]
     pub left_out_files: u64,
     /// The first 100 files that stay.
     pub kept: Vec<KeptFile>,

@@ -82,15 +82,6 @@ pub(super) fn stranded(path: &str) -> Option<FolderNotice> {
     Some(notice(text, advice))
 }
 
-/// The notice about references that a member's version of kith does not send by their values.
-pub(super) fn packed_elsewhere(device: &str, repository: &str) -> FolderNotice {
-    let text = format!(
-        "the references of {repository} may differ on {device}, because git has packed them there and its kith is older than 0.6"
-    );
-    let advice = format!("upgrade {device}; until then, delete branches and tags only there");
-    FolderNotice { kind: NoticeKind::Incomplete, ..notice(text, advice) }
-}
-
 fn notice(text: String, advice: String) -> FolderNotice {
     FolderNotice {
         kind: NoticeKind::Diverged,

@@ -80,47 +80,33 @@ pub struct Restored {
     #[serde(default = "one")]
     pub restored: u64,
     /// Their size in bytes.
-    #[serde(default)]
     pub bytes: u64,
     /// The first 1,000 of them.
-    #[serde(default)]
     pub files: Vec<PathVersion>,
     /// Number of paths that a removed device had added, and that were deleted.
-    #[serde(default)]
     pub deleted: u64,
     /// The first 1,000 of them.
-    #[serde(default)]
     pub deleted_paths: Vec<String>,
     /// With `removed`, the number of files that a member has edited after a removed device had changed them. They are
     /// left as they are, and may still contain its change.
-    #[serde(default)]
     pub edited: u64,
     /// The first 1,000 of them.
-    #[serde(default)]
     pub edited_paths: Vec<String>,
     /// Number of existing files that were replaced or deleted. They are in the history now.
-    #[serde(default)]
     pub replaced: u64,
     /// Number of paths that were already in the requested state.
-    #[serde(default)]
     pub unchanged: u64,
     /// Number of files for which an older version was used, because no history has the exact one.
-    #[serde(default)]
     pub approximate: u64,
     /// Number of paths that could not be restored.
-    #[serde(default)]
     pub failed: u64,
     /// The first 100 of them.
-    #[serde(default)]
     pub failures: Vec<RestoreFailure>,
     /// Restoring at this time brings the replaced files back, Unix milliseconds; none if no file was replaced.
-    #[serde(default)]
     pub undo_ms: Option<u64>,
-    /// Members whose history is missing, because they are offline, too old or did not answer.
-    #[serde(default)]
+    /// Members whose history is missing, because they are offline or did not answer.
     pub unasked: Vec<FolderMember>,
     /// Devices whose history cannot tell the state at `at_ms`: it is too short or damaged, or a clock was wrong.
-    #[serde(default)]
     pub undated: Vec<FolderMember>,
 }
 
@@ -177,10 +163,8 @@ pub struct PathVersion {
     /// Connected members that have its content.
     pub holders: Vec<FolderMember>,
     /// The id of a file's content, for `GET folders/content`.
-    #[serde(default)]
     pub content: Option<String>,
     /// The media type of a file that a browser may show inline.
-    #[serde(default)]
     pub media_type: Option<String>,
 }
 
@@ -192,7 +176,7 @@ pub struct FolderVersions {
     pub versions: Vec<PathVersion>,
     /// Whether there are more.
     pub more: bool,
-    /// Members whose history is missing, because they are offline, too old or did not answer.
+    /// Members whose history is missing, because they are offline or did not answer.
     pub unasked: Vec<FolderMember>,
 }
 

@@ -69,13 +69,10 @@ pub struct HostedReplica {
     /// Why it does not work.
     pub problem: Option<String>,
     /// When its history begins, Unix milliseconds.
-    #[serde(default)]
     pub oldest_ms: Option<u64>,
     /// A longer time than `keep_s` that still holds, because the change can be taken back for a day.
-    #[serde(default)]
     pub former_keep_s: Option<u64>,
     /// For how many more seconds it holds.
-    #[serde(default)]
     pub grace_s: Option<u32>,
 }
 
@@ -256,6 +253,7 @@ pub(super) fn as_offer(ShownReplica { row, .. }: &ShownReplica, view: &View) -> 
         read_only: false,
         upgrade: false,
         encrypted: true,
+        from_replica: false,
         size: None,
         free_bytes: None,
     }

@@ -57,7 +57,6 @@ pub struct FoundFile {
     /// When it was last modified, Unix milliseconds.
     pub modified_ms: u64,
     /// The name of the node that wrote it; empty if unknown.
-    #[serde(default)]
     pub by: String,
 }
 

@@ -16,7 +16,7 @@ use kith_mesh::access::FolderRole;
 use kith_mesh::view::View;
 
 use super::copies::FolderCopy;
-use super::git::{diverged, packed_elsewhere, stranded};
+use super::git::{diverged, stranded};
 use super::hosting::hosted;
 use super::notices::{doubts, notices, unanswered};
 use super::offers::offers;
@@ -93,8 +93,6 @@ pub(crate) fn described(shown: ShownFolder, view: &View) -> Folder {
             .as_ref()
             .map(StopReason::to_string)
             .or_else(|| waiting.first().cloned()),
-        read_ticket: shown.ticket.reader().to_string(),
-        ticket: shown.ticket.to_string(),
         failing: row.failing as u64,
         waiting,
         left_out: shown.skipped.iter().map(with_reason).collect(),
@@ -128,17 +126,14 @@ pub(crate) fn described(shown: ShownFolder, view: &View) -> Folder {
             FolderRole::Excluded => Some(FolderAccess::Excluded),
         },
         notices: Vec::new(),
-        safety: Some(safety),
-        received: Some(received),
+        safety,
+        received,
         open_offers,
     };
-    folder.notices = notices(&folder, &problems);
+    folder.notices = notices(&folder, &problems, shown.ticket.key.writes());
     folder.notices.extend(doubts);
     folder.notices.extend(row.diverged.iter().filter_map(|copy| diverged(copy)));
     folder.notices.extend(row.stranded.iter().filter_map(|path| stranded(path)));
-    folder
-        .notices
-        .extend(row.packed_elsewhere.iter().map(|(id, git)| packed_elsewhere(&view.name(id), git)));
     if folder.members.is_empty() {
         folder.notices.extend(unanswered(&folder));
     }
@@ -179,11 +174,11 @@ fn progress(member: &MemberStatus, row: &FolderRow, view: &View) -> MemberProgre
         failing: member.failing,
         differing: member.differing,
         partial: member.partial,
-        legacy: member.legacy,
+        legacy: false,
         replica: member.replica.as_ref().map(Into::into),
-        copy: Some(FolderCopy::of(row.copy_on(member), row.now_ms, view)),
+        copy: FolderCopy::of(row.copy_on(member), row.now_ms, view),
         has_local_files: row.is_confirmed_by(member),
-        copied_to: Some(copies.map(|id| HexId(id.unwrap_or(view.me))).collect()),
+        copied_to: copies.map(|id| HexId(id.unwrap_or(view.me))).collect(),
     }
 }
 

@@ -294,8 +294,6 @@ pub(super) fn out_of_reach(what: &str, silent: &Silent, view: &View) -> Failure 
     let holders = Vec::from_iter(holders.map(|(id, _)| labelled(*id, view).label));
     let remedy = if !holders.is_empty() {
         &format!("start a device that keeps the whole folder: {}", first_few(&holders))
-    } else if silent.values().any(|why| *why == Silence::Older) {
-        "upgrade kith on that member, or include the path here to sync it"
     } else if silent.values().all(|why| *why == Silence::Incomplete(Coverage::Partial)) {
         "check the path, or include it on a member that has it"
     } else if silent.values().all(|why| matches!(why, Silence::Incomplete(_))) {
@@ -312,7 +310,6 @@ pub(super) fn unasked(silent: &Silent, view: &View) -> Vec<UnaskedMember> {
     let described = silent.iter().map(|(id, why)| {
         let why = match why {
             Silence::Offline { .. } => "is offline",
-            Silence::Older => "runs an older version of kith that cannot list or confirm files",
             Silence::NoAnswer => "does not answer",
             Silence::Refused => "has paused the folder or cannot read it",
             Silence::Unshared => "no longer shares the folder with this device",

@@ -76,10 +76,8 @@ pub struct PathMatches {
     /// The absolute paths that exist on any device, or have a rule here.
     pub matches: Vec<String>,
     /// Those matches of a pattern that the rules keep here.
-    #[serde(default)]
     pub kept: Vec<String>,
     /// Those that are excluded or private.
-    #[serde(default)]
     pub excluded: Vec<String>,
     /// Whether it was taken as a pattern.
     pub is_pattern: bool,

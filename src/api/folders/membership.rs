@@ -8,6 +8,9 @@ use kith_pieces::ticket::Ticket;
 use kith_text::program::{KITH, PROGRAM};
 use serde::{Deserialize, Serialize};
 
+use super::AskAboutFolder;
+use super::list::shown;
+use super::lookup::find_by;
 use crate::common::answers::{Answer, answer, ask_patiently};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
@@ -16,8 +19,13 @@ use crate::operation::operations;
 
 operations! {
     /// Adds a synced folder, or joins a folder of other nodes
-    add_folder: post "/api/v1/folders" (AskFolder) -> AddedFolder, patient;
+    add_folder: post "/api/v1/folders" (AskFolder) -> FolderTickets, patient;
         [tag = "files"] 200 "its ticket", 409 "the request was refused";
+    /// Returns the tickets of a folder
+    ///
+    /// No listing or status has them.
+    folder_ticket: post "/api/v1/folders/ticket" (AskAboutFolder) -> FolderTickets;
+        [tag = "files"] 200 "its tickets", 404 "there is no such folder", 409 "several folders have this name";
     /// Leaves a folder, so that this node gets and sends no more changes
     ///
     /// The files stay on this machine.
@@ -50,16 +58,18 @@ pub struct AskFolder {
     /// Whether a missing directory is created; true by default. If false, a missing directory is an error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub create: Option<bool>,
+    /// Whether the ticket may name encrypted replicas of other folders, which can then read this one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub plain: bool,
 }
 
-/// Response to `POST folders`.
+/// Response to `POST folders` and `POST folders/ticket`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct AddedFolder {
+pub struct FolderTickets {
     /// The ticket with which other nodes join the folder.
     pub ticket: String,
     /// The ticket for nodes that may read the folder but not change it.
-    #[serde(default)]
     pub read_ticket: String,
 }
 
@@ -83,9 +93,17 @@ pub struct LeftFolder {
 async fn add_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskFolder>,
-) -> Answer<AddedFolder> {
-    let AskFolder { path, ticket, receive_only, confirm_deletes, gitignore, on_demand, create } =
-        body.into_inner();
+) -> Answer<FolderTickets> {
+    let AskFolder {
+        path,
+        ticket,
+        receive_only,
+        confirm_deletes,
+        gitignore,
+        on_demand,
+        create,
+        plain,
+    } = body.into_inner();
     let message = AddFolder {
         ticket: ticket.as_deref().map(parse_ticket).transpose()?,
         path: absolute(&path)?,
@@ -94,11 +112,27 @@ async fn add_folder(
         gitignore,
         on_demand,
         create: create.unwrap_or(true),
+        plain,
     };
     let added = ask_patiently(&context, "folders", &context.services.add_folder, message).await?;
     let ticket = added.map_err(|why| Failure::refused(&format!("cannot use {path}"), why))?;
-    let read_ticket = ticket.reader().to_string();
-    answer(AddedFolder { ticket: ticket.to_string(), read_ticket })
+    answer(FolderTickets::of(&ticket))
+}
+
+async fn folder_ticket(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskAboutFolder>,
+) -> Answer<FolderTickets> {
+    let rows = shown(&context).await?;
+    let found = find_by(&rows, &expand_home(&body.folder)?, |row| (&row.name, &row.path))
+        .map_err(|error| error.failure(format!("cannot find the folder {}", body.folder)))?;
+    answer(FolderTickets::of(&found.ticket))
+}
+
+impl FolderTickets {
+    fn of(ticket: &FolderTicket) -> FolderTickets {
+        FolderTickets { ticket: ticket.to_string(), read_ticket: ticket.reader().to_string() }
+    }
 }
 
 /// Parses a folder ticket. The error for another kind of ticket says what it is.
@@ -111,7 +145,7 @@ fn parse_ticket(text: &str) -> Result<FolderTicket, Failure> {
             let why = "this is a file ticket, not a folder ticket";
             Failure::usage(why, &format!("run {KITH} get TICKET to download the file"))
         } else {
-            let remedy = format!("copy the whole ticket that {PROGRAM} folder add DIR printed");
+            let remedy = format!("copy the whole ticket that {PROGRAM} folder ticket NAME printed");
             Failure::usage(error.to_string(), &remedy)
         }
     })

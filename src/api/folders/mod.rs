@@ -51,7 +51,7 @@ pub(super) use list::{current, described};
 pub use listing::{FolderListing, Here, ListedEntry, SyncRule, UnaskedMember};
 pub use lookup::{FolderLookupError, find};
 pub use matching::{AskLookup, PathMatches, PathsFound};
-pub use membership::{AddedFolder, AskFolder, AskLeaveFolder, LeftFolder};
+pub use membership::{AskFolder, AskLeaveFolder, FolderTickets, LeftFolder};
 pub use notices::{FixAction, FolderFix, FolderNotice, NoticeKind, restore_command};
 pub use offers::{
     AcceptedFolder, AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, FolderOffer, OfferedSize,

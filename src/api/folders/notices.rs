@@ -188,7 +188,7 @@ impl Folder {
 
     /// Its state in words. The web UI uses the same ones; both are tested with `web/test/folder-states.json`.
     pub fn label(&self) -> &'static str {
-        let received = self.received.as_ref().map(|copy| copy.state).filter(|_| self.wanted == 0);
+        let received = (self.wanted == 0).then_some(self.received.state);
         match self.state {
             FolderState::Scanning => "scanning",
             FolderState::Paused => "paused",
@@ -242,7 +242,11 @@ impl Folder {
 }
 
 /// All notices about a folder, problems first.
-pub(super) fn notices(folder: &Folder, problems: &[FolderProblem]) -> Vec<FolderNotice> {
+pub(super) fn notices(
+    folder: &Folder,
+    problems: &[FolderProblem],
+    has_write_key: bool,
+) -> Vec<FolderNotice> {
     let mut all = Vec::from_iter(problems.iter().map(|problem| {
         let (kind, fixes) = remedies(folder, problem);
         let is_offer = matches!(problem, FolderProblem::Replica(_, trouble) if trouble.is_offer());
@@ -260,7 +264,7 @@ pub(super) fn notices(folder: &Folder, problems: &[FolderProblem]) -> Vec<Folder
     }
     let is_reader = |member: &MemberProgress| member.access() == FolderAccess::ReadOnly;
     if folder.receive_only
-        && folder.ticket == folder.read_ticket
+        && !has_write_key
         && !folder.members.is_empty()
         && folder.members.iter().all(is_reader)
     {
@@ -430,9 +434,7 @@ fn replica_remedies(folder: &Folder, trouble: &ReplicaTrouble) -> Vec<FolderFix>
             "use the recovery code if no member is left",
             format!("{KITH} folder rejoin REPLICA {root}"),
         )],
-        ReplicaTrouble::Failing(_)
-        | ReplicaTrouble::OlderVersion
-        | ReplicaTrouble::Unreadable(..) => Vec::new(),
+        ReplicaTrouble::Failing(_) | ReplicaTrouble::Unreadable(..) => Vec::new(),
     }
 }
 
@@ -542,9 +544,6 @@ pub(super) fn lag(folder: &Folder, member: &MemberProgress) -> Option<String> {
         Some(0) => {}
         Some(count) if offline => parts.push(format!("lacks up to {}", quantity(count, "change"))),
         Some(count) => parts.push(format!("lacks {}", quantity(count, "change"))),
-        None if member.legacy => {
-            parts.push("runs an older version that does not report its backlog".into());
-        }
         None => parts.push("has not reported its backlog yet".into()),
     }
     if member.failing > 0 {

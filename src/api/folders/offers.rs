@@ -63,7 +63,10 @@ pub struct FolderOffer {
     /// Whether this node would be an encrypted replica, which cannot read the folder.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub encrypted: bool,
-    /// The size of the folder; missing until a sender that is new enough has told it.
+    /// Whether the sender is an encrypted replica of another folder. Accepting then needs `plain`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub from_replica: bool,
+    /// The size of the folder; missing until the sender has told it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<OfferedSize>,
     /// The space that is usable in the daemon's home directory; missing if that is unknown.
@@ -117,6 +120,9 @@ pub struct AskAccept {
     /// Paths to exclude or include from the start, relative to the folder. Each overrules those before it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub select: Vec<SelectedPath>,
+    /// Whether the sender may read the folder although it is an encrypted replica of another.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub plain: bool,
 }
 
 /// A path that is included, on demand or excluded.
@@ -213,7 +219,7 @@ async fn accept_folder(
             "leave them out, or decline the offer",
         ));
     }
-    let path = accept(&context, (folder, &offer), to, mode, policy).await?;
+    let path = accept(&context, (folder, &offer), to, mode, policy, body.plain).await?;
     let path =
         path.map_err(|why| Failure::refused(&format!("cannot accept {}", offer.name), why))?;
     answer(AcceptedFolders {
@@ -231,7 +237,8 @@ async fn accept_all_folders(
     let mut folders = Vec::new();
     for (folder, offer) in with_ids(&context).await? {
         folders.push(
-            match accept(&context, (folder, &offer), to.clone(), mode.clone(), (None, None)).await?
+            match accept(&context, (folder, &offer), to.clone(), mode.clone(), (None, None), false)
+                .await?
             {
                 Ok(path) => AcceptedFolder { offer, path: Some(path), error: None },
                 Err(refused) => AcceptedFolder { offer, path: None, error: Some(refused.why) },
@@ -262,6 +269,7 @@ async fn accept(
     to: Destination,
     mode: AcceptMode,
     (keep_s, max_bytes): (Option<u32>, Option<u64>),
+    plain: bool,
 ) -> Result<Result<String, Refused>, Failure> {
     if offer.encrypted {
         let path = match to {
@@ -276,7 +284,7 @@ async fn accept(
         .await?;
         return Ok(changed.map(|()| path.display().to_string()));
     }
-    let message = AcceptFolder { folder, to, mode };
+    let message = AcceptFolder { folder, to, mode, plain };
     let path = ask_patiently(context, "folders", &context.services.accept_folder, message).await?;
     Ok(path.map(|path| path.display().to_string()))
 }
@@ -335,6 +343,7 @@ async fn with_ids(context: &ApiContext) -> Result<Vec<(FolderId, FolderOffer)>, 
             read_only: !row.offer.key.writes(),
             upgrade: row.upgrade,
             encrypted: false,
+            from_replica: row.from_replica,
             size: row.size.map(|size| OfferedSize {
                 files: size.files,
                 bytes: size.bytes,

@@ -26,9 +26,6 @@ pub(super) enum Obstacle {
     /// The user has named a node that is not a member.
     #[error("{0} is not a member")]
     NotMember(String),
-    /// A member cannot confirm anything.
-    #[error("{0} runs an older version that cannot confirm what it has")]
-    Legacy(String),
 }
 
 impl Obstacle {
@@ -48,7 +45,6 @@ impl Obstacle {
             Obstacle::NotMember(_) => {
                 format!("{KITH} folder members NAME lists members and offers")
             }
-            Obstacle::Legacy(_) => "upgrade it, or choose other members with --for".into(),
         }
     }
 }
@@ -88,9 +84,6 @@ pub(super) fn pending(
             Reason::Wanted(_) => {
                 folder.waiting.first().map(|why| format!("{} ({why})", reason.describe(&name)))
             }
-            Reason::Unreported(id) if member(id).is_some_and(|member| member.legacy) => {
-                return Err(Obstacle::Legacy(name(id)));
-            }
             Reason::Behind(id) | Reason::Unreported(id) => {
                 member(id).and_then(|member| Some(lag(folder, member)? + &obstacle(member)))
             }
@@ -99,9 +92,13 @@ pub(super) fn pending(
             }
             _ => None,
         };
-        Ok(details.unwrap_or_else(|| reason.describe(&name)))
+        details.unwrap_or_else(|| reason.describe(&name))
     };
-    row.pending(&Vec::from_iter(chosen.iter().map(|id| id.0))).into_iter().map(describe).collect()
+    Ok(row
+        .pending(&Vec::from_iter(chosen.iter().map(|id| id.0)))
+        .into_iter()
+        .map(describe)
+        .collect())
 }
 
 fn obstacle(member: &MemberProgress) -> String {
@@ -139,9 +136,9 @@ pub(super) fn warnings(folder: &Folder, chosen: &[HexId]) -> Vec<String> {
         };
         warnings.push(format!("not synced: {files}"));
     }
-    if let Some(safety) = folder.safety.as_ref().filter(|safety| safety.only_here > 0) {
-        warnings
-            .push(format!("no other device has confirmed {}", quantity(safety.only_here, "file")));
+    let only_here = folder.safety.only_here;
+    if only_here > 0 {
+        warnings.push(format!("no other device has confirmed {}", quantity(only_here, "file")));
     }
     let confirmed = members(folder, chosen).into_iter().filter(|member| member.backlog == Some(0));
     warnings

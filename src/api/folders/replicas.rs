@@ -48,10 +48,8 @@ pub struct ReplicaDetails {
     /// Why it does not get all changes until someone acts. Untrusted text until it is escaped.
     pub obstacle: Option<String>,
     /// Changes with its recovery code. It is no secret.
-    #[serde(default)]
     pub code_id: String,
     /// Whether a device that has lost access knows that code. `rekey` on an admin makes a new one.
-    #[serde(default)]
     pub needs_code: bool,
 }
 
@@ -296,7 +294,6 @@ impl From<&ReplicaStatus> for ReplicaDetails {
                 ReplicaTrouble::Failing(_)
                     | ReplicaTrouble::Lost(..)
                     | ReplicaTrouble::Unvouched(..)
-                    | ReplicaTrouble::OlderVersion
             )
         });
         ReplicaDetails {

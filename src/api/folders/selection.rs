@@ -65,7 +65,6 @@ pub struct Excluded {
     pub result: FolderResult,
     /// The members that have confirmed a copy of all synced files at the path; ignored files are
     /// not synced. If there is none, the local files may be the only copy.
-    #[serde(default)]
     pub copies: Vec<FolderMember>,
     /// With `free`, what was removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]

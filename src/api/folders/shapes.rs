@@ -16,10 +16,8 @@ pub struct Folders {
     /// The folders, sorted by id.
     pub folders: Vec<Folder>,
     /// The folders that other nodes offer to this one.
-    #[serde(default)]
     pub offers: Vec<FolderOffer>,
     /// The encrypted replicas that this node stores.
-    #[serde(default)]
     pub replicas: Vec<HostedReplica>,
     /// The folders of a replaced device that this node neither has nor is offered.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -107,45 +105,29 @@ pub struct Folder {
     pub changed_ms: Option<u64>,
     /// What is wrong with the folder; none if nothing is.
     pub problem: Option<String>,
-    /// The ticket with which other nodes join the folder.
-    pub ticket: String,
     /// Changes from other nodes that cannot be made here yet: each path with the reason; at most 100. Hostile text
     /// until escaped.
-    #[serde(default)]
     pub waiting: Vec<String>,
     /// Number of those changes, including the ones that `waiting` does not list.
-    #[serde(default)]
     pub failing: u64,
     /// Files of this node that other nodes do not get: each path with the reason; at most 100. Hostile text until
     /// escaped.
-    #[serde(default)]
     pub left_out: Vec<String>,
-    /// The ticket for nodes that may read the folder but not change it.
-    #[serde(default)]
-    pub read_ticket: String,
     /// Whether the user has paused it.
-    #[serde(default)]
     pub paused: bool,
     /// Whether local changes may exist that are not published yet: a scan is due or changes are settling.
-    #[serde(default)]
     pub scanning: bool,
     /// Why it has stopped, if it has.
-    #[serde(default)]
     pub stopped: Option<FolderStop>,
     /// All known members, connected or not.
-    #[serde(default)]
     pub members: Vec<MemberProgress>,
     /// Number of local changes that are not published: all of them if it is receive-only, otherwise the held ones.
-    #[serde(default)]
     pub local_changes: u64,
     /// The first 100 of those changes: added and modified files first, the newest first.
-    #[serde(default)]
     pub local_paths: Vec<LocalChange>,
     /// Why local changes are held.
-    #[serde(default)]
     pub holds: Vec<FolderHold>,
     /// Mass changes of the last day that have not been dismissed, newest first.
-    #[serde(default)]
     pub alerts: Vec<MassChangeAlert>,
     /// What removed devices have changed after their removal, until it is undone, overwritten or dismissed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -155,59 +137,41 @@ pub struct Folder {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub repaired: Vec<String>,
     /// Files that change too often to be published; at most 100.
-    #[serde(default)]
     pub busy: Vec<String>,
     /// Why it is scanned about every 30 seconds, if change notifications do not cover it.
-    #[serde(default)]
     pub polling: Option<PollingReason>,
     /// Whether paths were skipped because the index is full.
-    #[serde(default)]
     pub limit_reached: bool,
     /// Disk use of its history.
-    #[serde(default)]
     pub history: FolderHistory,
     /// Whether mass deletions and rewrites wait for confirmation.
-    #[serde(default)]
     pub confirm_deletes: bool,
     /// Whether `.gitignore` files apply, too.
-    #[serde(default)]
     pub gitignore: bool,
     /// Whether system litter is ignored, such as `.DS_Store`, `Thumbs.db` and the lock files of editors.
-    #[serde(default)]
     pub ignore_litter: bool,
     /// Paths that are excluded on this machine.
-    #[serde(default)]
     pub excluded: Vec<String>,
     /// Paths that are synced although they are below an excluded one, or the folder is on demand.
-    #[serde(default)]
     pub included: Vec<String>,
     /// Paths that are on demand although the directory above them is not.
-    #[serde(default)]
     pub freed: Vec<String>,
     /// Whether only the included paths, and the files that are on this disk, are synced.
-    #[serde(default)]
     pub on_demand: bool,
     /// Some of the files that were saved at excluded paths, and are therefore not synced.
-    #[serde(default)]
     pub unselected: Vec<String>,
     /// Paths that stay private because they were ignored or excluded here before; at most 100.
-    #[serde(default)]
     pub withheld: Vec<String>,
     /// Why the index cannot be saved, if it cannot.
-    #[serde(default)]
     pub unsaved: Option<String>,
     /// How the member list restricts this node in the folder, if it does.
-    #[serde(default)]
     pub restriction: Option<FolderAccess>,
     /// Everything that a user should know about it, problems first, each with its remedies.
-    #[serde(default)]
     pub notices: Vec<FolderNotice>,
-    /// What would be lost if this device died now. Older daemons do not report it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub safety: Option<FolderSafety>,
-    /// Whether this device has all that it selects. Older daemons do not report it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub received: Option<FolderCopy>,
+    /// What would be lost if this device died now.
+    pub safety: FolderSafety,
+    /// Whether this device has all that it selects.
+    pub received: FolderCopy,
     /// The names of the devices that have not accepted this device's offer of it yet.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub open_offers: Vec<String>,
@@ -276,20 +240,17 @@ pub struct MemberProgress {
     pub differing: u64,
     /// Whether it ignores or excludes paths. Its backlog does not count them.
     pub partial: bool,
-    /// Whether it runs a version that does not report its backlog.
+    /// Always false.
     pub legacy: bool,
     /// Present if it is an encrypted replica.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replica: Option<ReplicaDetails>,
-    /// Whether it has the whole folder. Older daemons do not report it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub copy: Option<FolderCopy>,
+    /// Whether it has the whole folder.
+    pub copy: FolderCopy,
     /// Whether it has confirmed all files that are on this device.
-    #[serde(default)]
     pub has_local_files: bool,
     /// The devices that are known to have all of its files, this one included.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub copied_to: Option<Vec<HexId>>,
+    pub copied_to: Vec<HexId>,
 }
 
 impl MemberProgress {

@@ -307,12 +307,6 @@ impl Request<'_> {
             ),
             ShareError::NeedsMemberList | ShareError::ReplicaNeedsMemberList => failure
                 .trying(format!("{KITH} members enable creates one; then repeat this on an admin")),
-            ShareError::OlderVersion | ShareError::NoReplicas if self.grant == FolderGrant::Encrypted => {
-                failure.trying("upgrade it".to_owned())
-            }
-            ShareError::OlderVersion => failure.trying(format!(
-                "upgrade it, or give it the ticket that {KITH} folder ticket NAME prints"
-            )),
             ShareError::NotShared => {
                 failure.trying(format!("{KITH} folder members NAME lists who has it"))
             }

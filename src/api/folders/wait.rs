@@ -64,7 +64,6 @@ pub struct FolderWaited {
     /// The result for each folder.
     pub folders: Vec<FolderWait>,
     /// The names of the folders that were left out because none of the chosen members has them.
-    #[serde(default)]
     pub unshared: Vec<String>,
 }
 
@@ -131,14 +130,15 @@ struct Wait<'a> {
     grace_end: Instant,
     /// Paths of the folders that were scanned for this wait.
     scanned: Vec<String>,
-    /// The last status of each folder, by its ticket.
+    /// The last status of each folder, by its path.
     rows: BTreeMap<String, FolderRow>,
 }
 
 impl Wait<'_> {
     async fn current(&mut self, context: &ApiContext) -> Result<Vec<Folder>, Failure> {
         let all = shown(context).await?;
-        self.rows = all.iter().map(|one| (one.ticket.to_string(), one.row.clone())).collect();
+        self.rows =
+            all.iter().map(|one| (one.path.display().to_string(), one.row.clone())).collect();
         Ok(all.into_iter().map(|one| described(one, &context.view())).collect())
     }
 
@@ -204,7 +204,7 @@ impl Wait<'_> {
         let chosen: Vec<HexId> = self.members.iter().map(|who| who.id).collect();
         let mut results = Vec::new();
         for folder in folders {
-            let mut pending = pending(folder, &self.rows[&folder.ticket], &chosen)
+            let mut pending = pending(folder, &self.rows[&folder.path], &chosen)
                 .map_err(|obstacle| (folder.name.clone(), obstacle))?;
             if !self.scanned.contains(&folder.path) {
                 pending.push("the rescan has not finished".into());

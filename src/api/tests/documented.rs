@@ -232,6 +232,7 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/tickets/parse", json!({"texts": [samples::folder_ticket().to_string()]})),
         ("/api/v1/forget", json!({"file": "disc.iso"})),
         ("/api/v1/folders", json!({"path": "/srv/notes"})),
+        ("/api/v1/folders/ticket", json!({"folder": "notes"})),
         ("/api/v1/folders/leave", json!({"folder": "notes"})),
         ("/api/v1/folders/key", json!({"folder": "notes"})),
         ("/api/v1/folders/restore", json!({"path": "/srv/notes/todo.txt"})),

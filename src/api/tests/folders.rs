@@ -220,15 +220,11 @@ async fn a_wait_lasts_until_damage_is_repaired() {
 
 #[actix::test]
 async fn a_wait_that_needs_the_user_fails_with_the_reason() {
-    let cases: [(Change, &str); 5] = [
+    let cases: [(Change, &str); 4] = [
         (|shown| shown.row.paused = true, "paused"),
         (|shown| shown.row.stopped = Some(StopReason::RootMissing), "missing"),
         (hold, "held"),
         (|shown| shown.row.members.clear(), "no other member"),
-        (
-            |shown| (shown.row.members[0].legacy, shown.row.members[0].backlog) = (true, None),
-            "older",
-        ),
     ];
     for (change, expected) in cases {
         let (status, answer) = wait(&fake_with(change), json!({})).await;

@@ -45,6 +45,9 @@ pub enum FolderVerb {
         ticket: String,
         /// The local directory; created if missing
         dir: PathBuf,
+        /// Let a device in the ticket read this folder although it is an encrypted replica of another
+        #[arg(long)]
+        plain: bool,
         /// Options of the new folder.
         #[command(flatten)]
         mode: FolderMode,
@@ -353,6 +356,9 @@ pub struct AcceptArgs {
     /// Allow a non-empty directory; its files are sent to all devices that have the folder
     #[arg(long, requires = "dir")]
     pub merge: bool,
+    /// Let the sender read this folder although it is an encrypted replica of another
+    #[arg(long, conflicts_with = "all")]
+    pub plain: bool,
     /// The options of an encrypted replica.
     #[command(flatten)]
     pub policy: ReplicaPolicy,

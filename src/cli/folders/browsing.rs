@@ -9,7 +9,6 @@ use kith_api::operation::Request;
 use kith_os::shell::expand_home;
 use kith_text::program::KITH;
 use kith_text::{in_shell, size};
-use serde_json::Value;
 
 use super::matching;
 use super::naming::{inside, path_or_name};
@@ -30,8 +29,7 @@ const CHUNK_BYTES: usize = 128 << 10;
 
 pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), CliError> {
     let ListArgs { path, find, sort, show } = args;
-    let all = client.reply(&op::folders())?;
-    let known = all.body()?;
+    let known = client.call(&op::folders())?;
     let offer = path.as_ref().and_then(|path| {
         let (name, dir) = path.split_once('/').unwrap_or((path, ""));
         let offer = known.offers.iter().find(|offer| offer.name == name && !offer.upgrade)?;
@@ -73,17 +71,16 @@ pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), 
         first => first.map(Some),
     };
     matching::read(client, &named, first, |named, first| match first {
-        Some(first) => print_listing(first, |after| page(named, after), &all.text, args, style),
+        Some(first) => print_listing(first, |after| page(named, after), args, style),
         None => queries::folders(client, Some(path), *show, style),
     })
 }
 
-/// Prints all pages. `folders`: the JSON of `folder list`.
+/// Prints all pages.
 fn print_listing(
     mut listing: FolderListing,
     page: impl Fn(Option<&String>) -> Result<FolderListing, CliError>,
-    folders: &str,
-    ListArgs { find, sort, show, .. }: &ListArgs,
+    ListArgs { find, show, .. }: &ListArgs,
     style: TerminalStyle,
 ) -> Result<(), CliError> {
     while listing.next.is_some() && listing.entries.len() < ENTRIES_MAX {
@@ -93,17 +90,8 @@ fn print_listing(
         let new = Vec::from_iter(unasked.into_iter().filter(|one| !listing.unasked.contains(one)));
         listing.unasked.extend(new);
     }
-    if show.json && (find.is_some() || sort.is_some()) {
+    if show.json {
         return print(&pretty(&serde_json::json!(listing)));
-    } else if show.json {
-        // Scripts for older versions find the fields of `folder list`, too.
-        let mut json: Value = serde_json::from_str(folders).unwrap_or_default();
-        if let (Some(json), Value::Object(more)) =
-            (json.as_object_mut(), serde_json::json!(listing))
-        {
-            json.extend(more);
-        }
-        return print(&pretty(&json));
     }
     if listing.entries.is_empty()
         && find.as_ref().is_some_and(|text| text.contains(['*', '?', '/']))

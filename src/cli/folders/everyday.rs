@@ -7,7 +7,7 @@ use std::time::Duration;
 use kith_api::folders::{
     AskFolderWait, AskShareFolder, Folder, FolderAccess, FolderOffer, FolderState, Folders,
 };
-use kith_api::members::{Member, MemberRole};
+use kith_api::members::MemberRole;
 use kith_api::op;
 use kith_api::shapes::HexId;
 use kith_store::unix_ms;
@@ -92,15 +92,28 @@ fn begin(
             add(client, dir, args.mode)
         };
     };
+    let is_named = devices.iter().any(|(_, id)| *id == offer.from.id);
+    let shown = in_shell(dir.display());
+    let from = device_argument(&offer.from.label, offer.from.id.0);
+    if offer.from_replica && !(is_named && args.plain) {
+        return Err(CliError::usage(
+            "nothing was changed",
+            &format!(
+                "the offer of this name is from {from}, which is an encrypted replica of another folder"
+            ),
+            &format!(
+                "if it may read this folder: {KITH} sync {shown} {from} --plain; otherwise: {KITH} folder decline {}",
+                offer.id
+            ),
+        ));
+    }
     // Anyone can offer a name, and would get the files that are meant for the named devices.
-    if !needs_offer && devices.iter().all(|(_, id)| *id != offer.from.id) {
-        let dir = in_shell(dir.display());
-        let from = device_argument(&offer.from.label, offer.from.id.0);
+    if !needs_offer && !is_named {
         return Err(CliError::usage(
             "nothing was changed",
             &format!("{from} offers a folder of this name, but is not among the devices"),
             &format!(
-                "to join it, name {from} too; for a separate folder, first run: {KITH} folder add {dir}"
+                "to join it, name {from} too; for a separate folder, first run: {KITH} folder add {shown}"
             ),
         ));
     }
@@ -110,6 +123,7 @@ fn begin(
         dir: Some(dir.into()),
         all: false,
         merge: args.merge,
+        plain: args.plain,
         policy: ReplicaPolicy::default(),
         receive_only,
         gitignore,
@@ -266,14 +280,7 @@ fn share(
             false => error,
         }
     })?;
-    // Before version 0.6, a device has no `sync`.
-    let is_older = |one: &Member| {
-        one.id == *id
-            && one.version.as_ref().is_some_and(|version| {
-                (1..6).any(|minor| version.starts_with(&format!("0.{minor}.")))
-            })
-    };
-    let accept = if encrypted || client.call(&op::list_members())?.members.iter().any(is_older) {
+    let accept = if encrypted {
         ACCEPT
     } else if folder.gitignore {
         "sync --gitignore ~/"

@@ -38,8 +38,8 @@ pub fn before_removal(client: &Client, removed: &[HexId]) {
 fn flush(client: &Client) -> Vec<String> {
     match client.within(FLUSH_AWAITED).call(&op::flush_folders()) {
         Ok(done) => return done.left,
-        // An older daemon lacks the route, and the command itself reports a missing daemon.
-        Err(error) if error.is_not_found() || error.exit() == Exit::NoDaemon => {}
+        // The command itself reports a missing daemon.
+        Err(error) if error.exit() == Exit::NoDaemon => {}
         Err(error) => unchecked(&error),
     }
     Vec::new()
@@ -64,9 +64,7 @@ fn cost_of_removal(folder: &Folder, removed: &[HexId]) -> Vec<String> {
     let name = &folder.name;
     let (going, staying): (Vec<_>, Vec<_>) =
         folder.members.iter().partition(|member| removed.contains(&member.id));
-    let last = going.iter().filter(|member| {
-        member.copied_to.as_ref().is_some_and(|ids| ids.iter().all(|id| removed.contains(id)))
-    });
+    let last = going.iter().filter(|member| member.copied_to.iter().all(|id| removed.contains(id)));
     let mut costs = Vec::from_iter(
         last.map(|member| format!("{} may have the last copy of files in {name}", member.label)),
     );
@@ -83,7 +81,7 @@ fn cost_of_removal(folder: &Folder, removed: &[HexId]) -> Vec<String> {
 
 /// What the members of a folder lose when this device leaves it.
 pub fn cost_of_leaving(folder: &Folder) -> Option<String> {
-    let safety = folder.safety.as_ref().filter(|_| !folder.members.is_empty())?;
+    let safety = (!folder.members.is_empty()).then_some(&folder.safety)?;
     match safety.only_here_paths.first() {
         Some(first) => Some(format!(
             "this device has the last copy of {}, such as {first}; the members do not get them",

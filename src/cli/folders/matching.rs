@@ -12,16 +12,7 @@ use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
 
 fn ask(client: &Client, paths: Vec<String>, deleted: bool) -> Result<Vec<PathMatches>, CliError> {
-    let ask = AskLookup { paths, deleted };
-    match client.call(&op::look_up_paths(&ask)) {
-        // An older daemon lacks the route, and takes paths as they are.
-        Err(error) if error.is_not_found() => Ok(ask
-            .paths
-            .into_iter()
-            .map(|path| PathMatches { path, ..PathMatches::default() })
-            .collect()),
-        found => Ok(found?.paths),
-    }
+    Ok(client.call(&op::look_up_paths(&AskLookup { paths, deleted }))?.paths)
 }
 
 /// The matches of each typed path. `deleted`: whether deleted files count.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use kith_api::folders::{AddedFolder, AskFolder, AskLeaveFolder};
+use kith_api::folders::{AskAboutFolder, AskFolder, AskLeaveFolder, Folder, FolderTickets};
 use kith_api::op;
 use kith_text::first_few;
 use kith_text::folder_argument;
@@ -22,20 +22,14 @@ use crate::cli::terminal_style::{TerminalStyle, print};
 pub const MARKER: &str = ".kith";
 
 /// Adds an existing directory, and prints only warnings.
-pub fn create(client: &Client, dir: &Path, mode: FolderMode) -> Result<AddedFolder, CliError> {
+pub fn create(client: &Client, dir: &Path, mode: FolderMode) -> Result<FolderTickets, CliError> {
     let ask = AskFolder { create: Some(false), ..request(dir, mode)? };
     if is_missing(dir) {
         let what = format!("cannot use {}", ask.path);
         let remedy = "check the spelling, or create the directory first";
         return Err(CliError::new(Exit::Failed, what, "it does not exist".into(), remedy));
     }
-    match register(client, dir, &ask) {
-        // Older daemons do not know this option. The directory exists, so they create nothing.
-        Err(error) if error.in_short().contains("unknown field `create`") => {
-            register(client, dir, &AskFolder { create: None, ..ask.clone() })
-        }
-        result => result,
-    }
+    register(client, dir, &ask)
 }
 
 pub fn add(client: &Client, dir: &Path, mode: FolderMode) -> Result<(), CliError> {
@@ -52,8 +46,14 @@ pub fn add(client: &Client, dir: &Path, mode: FolderMode) -> Result<(), CliError
     print(&format!("added {}; share it with: {next}\n{note}", sentence(&name)))
 }
 
-pub fn join(client: &Client, ticket: &str, dir: &Path, mode: FolderMode) -> Result<(), CliError> {
-    let ask = AskFolder { ticket: Some(ticket.to_owned()), ..request(dir, mode)? };
+pub fn join(
+    client: &Client,
+    ticket: &str,
+    dir: &Path,
+    mode: FolderMode,
+    plain: bool,
+) -> Result<(), CliError> {
+    let ask = AskFolder { ticket: Some(ticket.to_owned()), plain, ..request(dir, mode)? };
     register(client, dir, &ask)?;
     let next = format!("{KITH} folders shows it");
     print(&format!("joined the folder in {}; {next}\n", sentence(&ask.path)))
@@ -69,11 +69,12 @@ fn request(dir: &Path, mode: FolderMode) -> Result<AskFolder, CliError> {
         gitignore,
         on_demand,
         create: None,
+        plain: false,
     })
 }
 
 /// Adds or joins the folder. Leaves it again if the daemon has used another directory than the one that the user sees.
-fn register(client: &Client, dir: &Path, ask: &AskFolder) -> Result<AddedFolder, CliError> {
+fn register(client: &Client, dir: &Path, ask: &AskFolder) -> Result<FolderTickets, CliError> {
     let added = client.call(&op::add_folder(ask))?;
     if !is_missing(&dir.join(MARKER)) {
         warn_of_directory(client, &ask.path)?;
@@ -107,8 +108,12 @@ pub(super) fn warn_of_directory(client: &Client, path: &str) -> Result<(), CliEr
 
 pub fn ticket(client: &Client, folder: &str, read_only: bool) -> Result<(), CliError> {
     // The ticket gives access to the whole folder.
-    let folder = whole(client, folder)?;
-    print(&format!("{}\n", if read_only { folder.read_ticket } else { folder.ticket }))
+    let tickets = tickets(client, &whole(client, folder)?)?;
+    print(&format!("{}\n", if read_only { tickets.read_ticket } else { tickets.ticket }))
+}
+
+pub(super) fn tickets(client: &Client, folder: &Folder) -> Result<FolderTickets, CliError> {
+    client.call(&op::folder_ticket(&AskAboutFolder { folder: folder.key().to_owned() }))
 }
 
 pub fn leave(client: &Client, folder: &str) -> Result<(), CliError> {

@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use kith_api::folders::{
-    AskExclude, AskFolderPath, AskFree, AskSelect, Excluded, Folder, FolderListing, Freed,
-    PathMatches, SelectRule,
+    AskFree, AskSelect, Excluded, Folder, FolderListing, Freed, PathMatches, SelectRule,
 };
 use kith_api::op;
 use kith_api::shapes::Shaped;
@@ -67,24 +66,12 @@ fn without(mut paths: Vec<String>, skipped: &[String], why: &str) -> Vec<String>
     paths
 }
 
-/// The result for each path. A single one takes the routes that older daemons have, too.
+/// The result for each path.
 fn select(
     client: &Client,
     rule: SelectRule,
     paths: &[String],
 ) -> Result<Vec<Result<Excluded, CliError>>, CliError> {
-    if let [path] = paths {
-        let path = path.clone();
-        return Ok(vec![match rule {
-            SelectRule::Include => client
-                .call(&op::include_folder(&AskFolderPath { path }))
-                .map(|result| Excluded { result, copies: Vec::new(), freed: None }),
-            _ => client.call(&op::exclude_folder(&AskExclude {
-                path,
-                free: rule == SelectRule::ExcludeAndFree,
-            })),
-        }]);
-    }
     let all = client.call(&op::select_paths(&AskSelect { rule, paths: paths.to_vec() }))?.paths;
     Ok(Vec::from_iter(all.into_iter().map(|one| {
         one.done.ok_or_else(|| {

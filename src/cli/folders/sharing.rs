@@ -210,6 +210,7 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
                 gitignore,
                 on_demand,
                 select: Vec::new(),
+                plain: args.plain,
             };
             call_and_print(client, &op::accept_folder(&ask), args.json, accepted)?
         }
@@ -258,8 +259,7 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
 /// On a device that has replaced another: renews the recovery codes that the old one knows, and
 /// names the folders that are still missing.
 fn take_over(client: &Client) -> Result<(), CliError> {
-    // Older daemons have no member list.
-    let Ok(list) = client.call(&op::list_members()) else { return Ok(()) };
+    let list = client.call(&op::list_members())?;
     let Some(own) = list.own().filter(|own| own.replaces.is_some()) else { return Ok(()) };
     if own.role == MemberRole::Admin {
         replicas::renew_exposed_codes(client)?;

@@ -30,11 +30,8 @@ pub fn backups(all: &Folders, now_ms: u64, style: TerminalStyle) -> String {
                 format!("; shared with {}", first_few(&members))
             };
             table.row([name.clone(), "-".into(), format!("no backup{shared}")].map(Into::into));
-        } else if !folder
-            .replicas()
-            .any(|one| one.copy.as_ref().is_some_and(|copy| copy.state == CopyState::Complete))
-        {
-            let last = folder.safety.as_ref().and_then(|safety| safety.backup_ms);
+        } else if !folder.replicas().any(|one| one.copy.state == CopyState::Complete) {
+            let last = folder.safety.backup_ms;
             notes.extend(
                 last.map(|ms| format!("! {name}: last complete {} ago\n", ago(ms, now_ms))),
             );
@@ -67,9 +64,7 @@ pub fn backups(all: &Folders, now_ms: u64, style: TerminalStyle) -> String {
 }
 
 fn state(replica: &MemberProgress, now_ms: u64) -> String {
-    let Some(FolderCopy { state, as_of_ms, why }) = &replica.copy else {
-        return format!("unknown until the upgrade is applied: {KITH} restart");
-    };
+    let FolderCopy { state, as_of_ms, why } = &replica.copy;
     let why = sentence(why.as_deref().unwrap_or_default());
     match (state, as_of_ms) {
         (CopyState::Unknown, _) if replica.last_contact_ms.is_none() => {

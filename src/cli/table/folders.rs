@@ -56,7 +56,7 @@ pub fn folders(all: &Folders, style: TerminalStyle) -> String {
 fn at_risk(folders: &[Folder], now_ms: u64) -> String {
     const SHOWN_AFTER_MS: u64 = 60_000;
     let lines = by_name(folders).into_iter().filter_map(|folder| {
-        let safety = folder.safety.as_ref()?;
+        let safety = &folder.safety;
         let is_old = now_ms.saturating_sub(safety.only_here_since_ms?) >= SHOWN_AFTER_MS;
         is_old.then(|| {
             format!("{}: only here: {}\n", escape(&folder.name), only_here(safety, now_ms))
@@ -84,12 +84,12 @@ pub fn folder_details(
         text += &format!("\n{}", members(folder, now_ms, style));
     }
     let mut table = Table::pairs(style);
-    for (word, line) in folder.safety.iter().flat_map(|safety| safety_lines(safety, now_ms)) {
+    for (word, line) in safety_lines(&folder.safety, now_ms) {
         table.pair(word, line);
     }
     for member in &folder.members {
-        let as_of_ms = member.copy.as_ref().and_then(|copy| copy.as_of_ms);
-        if let Some(ms) = as_of_ms.filter(|_| member.presence != MemberPresence::Online) {
+        if let Some(ms) = member.copy.as_of_ms.filter(|_| member.presence != MemberPresence::Online)
+        {
             table.pair(
                 "complete",
                 format!("on {}, as of {} ago", escape(&member.label), ago(ms, now_ms)),
@@ -334,8 +334,6 @@ mod tests {
             with: vec![],
             changed_ms: None,
             problem: Some("a: the disk is full".into()),
-            ticket: String::new(),
-            read_ticket: String::new(),
             waiting: vec!["a: the disk is full".into(), "b: the disk is full".into()],
             left_out: (1..=4).map(|n| format!("x\n{n}: its name cannot be shared")).collect(),
             ..Folder::default()
@@ -492,7 +490,7 @@ mod tests {
         assert_eq!(lines[2].1, "confirmed 10 min ago");
         safety.only_here = 1;
         assert_eq!(only_here(&safety, 600_001), "1 change, for 10 min, among a\\n, b");
-        let all = [Folder { name: "notes".into(), safety: Some(safety), ..Folder::default() }];
+        let all = [Folder { name: "notes".into(), safety, ..Folder::default() }];
         assert!(at_risk(&all, 600_001).starts_with("notes: only here: 1 change"));
         assert_eq!(at_risk(&all, 1_000), "");
     }

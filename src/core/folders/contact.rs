@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use kith_base::backoff;
-use kith_mesh::record::HISTORY;
 use kith_mesh::view::{NodeState, View};
 use kith_mesh::{NodeId, Time};
 
@@ -56,19 +55,14 @@ pub(super) struct Sighting {
     epoch: u64,
     /// When its state in the graph last changed.
     since_ms: u64,
-    /// Whether it opens and releases links on demand.
-    pub modern: bool,
 }
 
 impl Sighting {
     /// None if the node is not reachable.
     pub fn of(graph: &View, id: &NodeId) -> Option<Sighting> {
         let node = graph.node(id)?;
-        matches!(node.state, NodeState::Alive | NodeState::Suspect).then(|| Sighting {
-            epoch: node.card.ver.epoch,
-            since_ms: node.since_ms,
-            modern: node.card.speaks(HISTORY),
-        })
+        matches!(node.state, NodeState::Alive | NodeState::Suspect)
+            .then(|| Sighting { epoch: node.card.ver.epoch, since_ms: node.since_ms })
     }
 }
 

@@ -132,8 +132,8 @@ impl Entry {
         (self.kind.is_live(), self.modified_ns, &self.kind, &self.by)
     }
 
-    /// Whether this is an empty file whose author has never seen the other, written one. Older
-    /// versions let the later date win, so [`Entry::judge`] must do the same.
+    /// Whether this is an empty file whose author has never seen the other, written one. Stored
+    /// indexes were settled by the later date, so [`Entry::judge`] still lets that win.
     pub fn yields_to(&self, written: &Entry) -> bool {
         self.kind.content().is_some_and(|content| content.bytes == 0)
             && written.kind.bytes() > 0

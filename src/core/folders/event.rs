@@ -175,22 +175,13 @@ pub enum Event {
     /// A link is up. If the new link replaces an older link to the same peer, all requests on the older link are void.
     LinkUp {
         peer: NodeId,
-        /// Whether the peer's card says that the peer understands frames about folders.
-        speaks: bool,
-        /// Whether it also understands the frames from [`FolderFrame::Status`] on.
-        history: bool,
-        /// Whether it also understands the frames from [`FolderFrame::BlindJoin`] on.
-        sharing: bool,
-        /// Whether it also understands [`FolderFrame::AskMany`], and the parts of delta transfers.
-        deltas: bool,
-        /// Whether it also understands the frames from [`FolderFrame::Accepted`] on.
-        removals: bool,
-        /// Whether it can be an encrypted replica.
-        replicas: bool,
-        /// Whether it understands [`FolderFrame::Report`].
-        copies: bool,
         /// Whether a relay carries the link.
         relayed: bool,
+    },
+    /// The user lets a device read a folder although it is an encrypted replica of another.
+    AllowPlain {
+        folder: FolderId,
+        replica: NodeId,
     },
     /// The graph has changed. It shows which members are reachable.
     Graph(Arc<View>),

@@ -9,7 +9,7 @@ use kith_mesh::{NodeId, Time};
 use super::event::Effect;
 use super::frame::{Absence, FolderFrame};
 use super::key::FolderId;
-use super::peer::Peers;
+use crate::Peers;
 
 /// How long a member that cannot be reached is tried. Later, it finds out when its `Join` gets no answer.
 const TRIED_FOR: Duration = Duration::from_secs(600);
@@ -45,10 +45,10 @@ impl Farewells {
             if access.is_held(&peer) {
                 return now < until;
             }
-            if peers.get(&peer).is_some_and(|peer| peer.history) {
+            if peers.contains(&peer) {
                 out.push(Effect::Send { peer, frame: FolderFrame::Gone { folder, why } });
             }
-            !peers.contains_key(&peer) && now < until
+            !peers.contains(&peer) && now < until
         });
     }
 }

@@ -1,6 +1,5 @@
-//! The frames about folders. A node sends such frames only to peers whose card says
-//! [`FOLDERS`](kith_mesh::record::FOLDERS). Until a peer has proved that it has the ticket, its
-//! frames are ignored, except greetings, queries and the frames about offers.
+//! The frames about folders. Until a peer has proved that it has the ticket, its frames are
+//! ignored, except greetings, queries and the frames about offers.
 //!
 //! ```text
 //! A: join(folder, proof)             B: join(folder, proof)    each has the ticket
@@ -8,7 +7,7 @@
 //! A: entries(folder, 7, [...])       B: taken(folder, 7)       what B lacks, or what has changed at A
 //! A: members(folder, [C, D])                                   other nodes that may change the folder
 //! B: ask(folder, path, piece 3)      A: block … block | nope   in blocks, like the pieces of shared files
-//! A: status(folder, probe 5)         B: status(folder, echo 5, wanted 0)   B has everything that A sent
+//! A: report(folder, probe 5)         B: report(folder, echo 5, wanted 0)   B has everything that A sent
 //! ```
 
 use kith_base::wire::bounded::{List, Text};
@@ -48,7 +47,9 @@ pub type NamedEntry = (Text<PATH_BYTES_MAX>, Entry);
 pub enum FolderFrame {
     /// The sender takes part in a folder.
     Join {
-        folder: FolderId,
+        /// None for a peer that may not have the ticket, and so must not learn the id. The receiver
+        /// then finds the folder by checking the proof with each of its keys.
+        folder: Option<FolderId>,
         /// The proof that the sender has the ticket, made by [`super::FolderKey::proof`].
         proof: [u8; 32],
         /// Whether the sender already has the receiver's proof. If not, a receiver that takes part in the folder
@@ -58,8 +59,6 @@ pub enum FolderFrame {
         /// sender may only read.
         writer: Option<[u8; 32]>,
     },
-    /// The sender has left the folder, or cannot find it on its disk for now.
-    Leave { folder: FolderId },
     /// A digest of the sender's index. The receiver answers with its own entries in the buckets that differ.
     Digest {
         folder: FolderId,
@@ -70,24 +69,27 @@ pub enum FolderFrame {
     Entries { folder: FolderId, number: u32, entries: List<NamedEntry, ENTRIES_MAX> },
     /// The answer to `Entries`.
     Taken { folder: FolderId, number: u32 },
-    /// Requests a part of a file. The part comes in blocks. Between nodes that know [`FolderFrame::AskMany`], this
-    /// request is urgent and is answered first.
+    /// Requests parts of files. The answer is their bytes in blocks, one part after the other, so
+    /// that they are compressed together. If any part cannot be given, the whole request is refused.
     Ask {
         request: u64,
         folder: FolderId,
-        path: Text<PATH_BYTES_MAX>,
-        /// The content that the file should have.
-        content: Content,
-        part: Part,
+        parts: List<NamedPart, PARTS_MAX>,
+        /// Whether the request is answered ahead of others.
+        urgent: bool,
     },
     /// Ends a request. No more blocks follow.
     Nope { request: u64, why: Reject },
     /// Other nodes that may change the folder.
     Members { folder: FolderId, members: List<NodeId, MEMBERS_MAX> },
-    /// The sender's progress. This and all later frames go only to peers whose card says
-    /// [`HISTORY`](kith_mesh::record::HISTORY).
-    Status { folder: FolderId, status: Progress },
-    /// Like `Leave`, with the reason.
+    /// The sender's progress. It goes ahead of the entries that it counts as unsent.
+    Report {
+        folder: FolderId,
+        status: Progress,
+        /// Who has which files.
+        statement: Box<Statement>,
+    },
+    /// The sender stops syncing the folder with the receiver.
     Gone { folder: FolderId, why: Absence },
     /// Requests one page of the versions at and below a path. Only members that may change the folder get any.
     AskHistory {
@@ -115,27 +117,13 @@ pub enum FolderFrame {
     },
     /// The sender's folders do not need this relayed link. The receiver closes it, unless it uses the link.
     Release,
-    /// A `Join` with `known` unset, for a peer that may not have the ticket. It lacks the folder id: the receiver finds
-    /// the folder by checking the proof with each of its keys. This and all later frames go only to peers whose card
-    /// says [`SHARING`](kith_mesh::record::SHARING).
-    BlindJoin {
-        /// As in `Join`.
-        proof: [u8; 32],
-        /// As in `Join`.
-        writer: Option<[u8; 32]>,
-    },
     /// Offers a folder. It replaces the sender's earlier offer of that folder.
     Offer(Box<Offer>),
     /// Ends an offer: the sender has withdrawn it, or has saved the receiver's decision.
     EndOffer { folder: FolderId, number: u64 },
     /// The answer to `Offer` and `EndOffer`. It is also sent when the user has decided.
     OfferReply { folder: FolderId, number: u64, reply: OfferReply },
-    /// Requests several parts. The answer is their bytes, one after the other, so that they are compressed together. If
-    /// any part cannot be given, the whole request is refused. Only for peers whose card says
-    /// [`DELTAS`](kith_mesh::record::DELTAS).
-    AskMany { request: u64, folder: FolderId, parts: List<NamedPart, PARTS_MAX> },
     /// The changes of a removed node that the sender does not report. A receiver that knows more answers with its own.
-    /// Only for peers whose card says [`REMOVALS`](kith_mesh::record::REMOVALS).
     Accepted {
         folder: FolderId,
         node: NodeId,
@@ -143,7 +131,7 @@ pub enum FolderFrame {
         at_ms: u64,
         accepted: Accepted,
     },
-    /// The recent mass changes that are no alert any more. Only for the same peers as `Accepted`.
+    /// The recent mass changes that are no alert any more.
     Dismissed {
         folder: FolderId,
         /// The changes.
@@ -153,10 +141,9 @@ pub enum FolderFrame {
     /// this link.
     ReplicaChanged { folder: FolderId },
     /// The folders that the sender stores as an encrypted replica for devices that the receiver has
-    /// replaced. Only for peers whose card says [`HEIRS`](kith_mesh::record::HEIRS).
+    /// replaced.
     Inheritance(Inheritance),
-    /// Asks about a folder, also before joining it. It is repeated until the answer has come. This and all later
-    /// frames go only to peers whose card says [`BROWSING`](kith_mesh::record::BROWSING).
+    /// Asks about a folder, also before joining it. It is repeated until the answer has come.
     Query {
         folder: FolderId,
         /// A random number, under which the answer comes.
@@ -169,27 +156,17 @@ pub enum FolderFrame {
     Reply { number: u64, reply: Box<Reply> },
     /// The size of a folder that the sender has offered.
     OfferSize { folder: FolderId, size: FolderSize },
-    /// Replaces `Status` between peers whose cards say [`COPIES`](kith_mesh::record::COPIES). It
-    /// goes ahead of the entries that it counts as unsent.
-    Report {
-        folder: FolderId,
-        status: Progress,
-        /// Who has which files.
-        statement: Box<Statement>,
-    },
 }
 
 impl FolderFrame {
     /// The folder to whose conversation the frame belongs, if it names one.
     pub fn conversation(&self) -> Option<FolderId> {
         match self {
-            FolderFrame::Join { folder, .. }
-            | FolderFrame::Leave { folder }
-            | FolderFrame::Digest { folder, .. }
+            FolderFrame::Join { folder, .. } => *folder,
+            FolderFrame::Digest { folder, .. }
             | FolderFrame::Entries { folder, .. }
             | FolderFrame::Taken { folder, .. }
             | FolderFrame::Members { folder, .. }
-            | FolderFrame::Status { folder, .. }
             | FolderFrame::Report { folder, .. }
             | FolderFrame::Gone { folder, .. }
             | FolderFrame::AskHistory { folder, .. }
@@ -199,7 +176,6 @@ impl FolderFrame {
             | FolderFrame::Synced { folder, .. } => Some(*folder),
             // A request always gets an answer.
             FolderFrame::Ask { .. }
-            | FolderFrame::AskMany { .. }
             | FolderFrame::Nope { .. }
             | FolderFrame::Release
             | FolderFrame::ReplicaChanged { .. }
@@ -207,7 +183,6 @@ impl FolderFrame {
             | FolderFrame::Query { .. }
             | FolderFrame::Reply { .. }
             | FolderFrame::OfferSize { .. }
-            | FolderFrame::BlindJoin { .. }
             | FolderFrame::Offer(_)
             | FolderFrame::EndOffer { .. }
             | FolderFrame::OfferReply { .. } => None,
@@ -248,4 +223,6 @@ pub enum Absence {
     Paused,
     /// It cannot use the folder for now.
     Stopped,
+    /// Its member list keeps the two apart, at least for now.
+    Unshared,
 }

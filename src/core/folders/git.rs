@@ -7,7 +7,6 @@ pub mod pack;
 pub mod references;
 #[cfg(test)]
 mod tests;
-pub(super) mod unsynced;
 
 use gix_ignore::glob::wildmatch;
 

@@ -25,15 +25,14 @@ pub enum Part {
     List,
     /// The piece with this number.
     Piece(u32),
-    /// The [chunk list](delta::chunk_list) of a piece. This and `Slices` are only requested from peers whose card says
-    /// [`DELTAS`](kith_mesh::record::DELTAS).
+    /// The [chunk list](delta::chunk_list) of a piece.
     Chunks(u32),
     /// Some slices of a piece, one after the other.
     Slices(u32, Slices),
 }
 
 impl Part {
-    /// The part that replaces this one in a transfer without deltas.
+    /// The part that replaces this one in a request to a replica, which has no deltas.
     pub fn plain(self) -> Part {
         match self {
             Part::Chunks(piece) | Part::Slices(piece, _) => Part::Piece(piece),

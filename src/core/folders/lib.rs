@@ -38,7 +38,6 @@ mod member;
 mod outbox;
 mod pacing;
 pub mod packed;
-mod peer;
 pub mod problem;
 pub mod removal;
 pub mod replica;
@@ -85,7 +84,6 @@ pub use self::holder::Holder;
 use self::index::Index;
 pub use self::key::{FolderId, FolderKey};
 use self::link_budget::LinkBudget;
-use self::peer::{Peer, Peers};
 use self::replica::inheritance::{Inheritance, InheritedReplica};
 pub use self::requests::FOLDER_REQUEST;
 use self::requests::Requests;
@@ -98,6 +96,9 @@ pub use self::version::{Author, Version};
 /// Maximum number of pages of history that are being read for one peer.
 const PAGES_MAX: usize = 8;
 pub const FOLDERS_MAX: usize = 256;
+
+/// The nodes to which this one has a link.
+type Peers = BTreeSet<NodeId>;
 
 #[derive(Clone, Debug)]
 pub struct LocalNode {
@@ -234,6 +235,11 @@ impl Folders {
         }
     }
 
+    /// Whether another node is or was an encrypted replica of any folder.
+    pub fn is_replica(&self, id: &NodeId) -> bool {
+        *id != self.home.me && self.access.is_replica(id)
+    }
+
     /// Runs a function on the offers.
     fn on_sharing<T>(
         &mut self,
@@ -291,34 +297,17 @@ impl Folders {
 
     fn route(&mut self, event: Event, out: &mut Vec<Effect>) {
         match event {
-            Event::LinkUp {
-                peer,
-                speaks,
-                history,
-                sharing,
-                deltas,
-                removals,
-                replicas,
-                copies,
-                relayed,
-            } => {
+            Event::LinkUp { peer, relayed } => {
                 self.link_down(&peer, out);
-                self.links.link_up(peer, speaks && history && relayed, self.now);
+                self.links.link_up(peer, relayed, self.now);
                 if !relayed {
                     self.direct.insert(peer);
                     // The new neighbor may relay to members that were out of reach.
                     self.links.forget_failures(|_| self.direct.len() == 1);
                 }
-                if speaks {
-                    let named = BTreeSet::new();
-                    let link = Peer { history, sharing, deltas, removals, replicas, copies, named };
-                    self.peers.insert(peer, link);
-                    if deltas {
-                        self.requests.allow_bundles(Holder::Member(peer), true);
-                    }
-                    self.sharing.linked(peer);
-                    self.on_all(out, |folder, turn| folder.linked(peer, turn));
-                }
+                self.peers.insert(peer);
+                self.sharing.linked(peer);
+                self.on_all(out, |folder, turn| folder.linked(peer, turn));
             }
             Event::Graph(graph) => {
                 let old = std::mem::replace(&mut self.graph, graph);
@@ -328,8 +317,17 @@ impl Folders {
                 self.on_all(out, Folder::graph_changed);
             }
             Event::Access(access) => self.set_access(access, out),
-            Event::SharesLoaded(book) => self.sharing.loaded(book),
-            Event::SharesSaved(result) => self.sharing.saved(result, self.now, out),
+            Event::AllowPlain { folder, replica } => {
+                self.tell(folder, out, |folder, turn| folder.allow_plain(replica, turn))
+            }
+            Event::SharesLoaded(book) => {
+                self.sharing.loaded(book);
+                self.allow_offered(out);
+            }
+            Event::SharesSaved(result) => {
+                self.sharing.saved(result, self.now, out);
+                self.allow_offered(out);
+            }
             Event::Share { job, command } => self
                 .on_sharing(|sharing, around, rng| sharing.command(job, command, around, rng, out)),
             Event::Browse { folder, job, request } => {
@@ -484,6 +482,15 @@ impl Folders {
         self.access = access;
         self.inheritances.retain(|replica, _| self.access.permits(replica));
         self.sharing.access_changed(&self.peers);
+        self.allow_offered(out);
+    }
+
+    /// Lets replicas read the folders that the user has offered them.
+    fn allow_offered(&mut self, out: &mut Vec<Effect>) {
+        let offered = self.sharing.offered_keys().filter(|(node, _)| self.is_replica(node));
+        for (replica, id) in Vec::from_iter(offered) {
+            self.tell(id, out, |folder, turn| folder.allow_plain(replica, turn));
+        }
     }
 
     fn open(&mut self, opened: OpenFolder, out: &mut Vec<Effect>) {
@@ -505,6 +512,7 @@ impl Folders {
             self.folders.insert(id, folder);
             self.sharing.review_soon();
             self.tell(id, out, Folder::graph_changed);
+            self.allow_offered(out);
         }
     }
 
@@ -531,9 +539,8 @@ impl Folders {
     }
 
     fn handle_frame(&mut self, peer: NodeId, frame: FolderFrame, out: &mut Vec<Effect>) {
-        let Some(link) = self.peers.get_mut(&peer) else { return };
-        if let FolderFrame::Join { folder, .. } = &frame {
-            link.note_named(*folder);
+        if !self.peers.contains(&peer) {
+            return;
         }
         let about = frame.conversation().and_then(|id| self.folders.get(&id));
         if about.is_some_and(|folder| !folder.view().talks_to(&peer)) {
@@ -544,17 +551,11 @@ impl Folders {
         }
         match frame {
             FolderFrame::Join { folder, proof, known, writer } => {
+                let is_proved = |one: &&Folder| one.key.is_proved_by(&proof, &peer, &self.home.me);
+                let search = || self.folders.values().find(is_proved).map(|one| one.key.id());
+                let Some(folder) = folder.or_else(search) else { return };
                 self.tell(folder, out, |folder, turn| {
                     folder.greeted(peer, (&proof, writer.as_ref()), known, turn)
-                });
-            }
-            FolderFrame::BlindJoin { proof, writer } => {
-                let me = self.home.me;
-                let found =
-                    self.folders.iter().find(|(_, f)| f.key.is_proved_by(&proof, &peer, &me));
-                let Some(folder) = found.map(|(id, _)| *id) else { return };
-                self.tell(folder, out, |folder, turn| {
-                    folder.greeted(peer, (&proof, writer.as_ref()), false, turn)
                 });
             }
             FolderFrame::Offer(offer) => {
@@ -568,21 +569,15 @@ impl Folders {
                     sharing.replied(peer, folder, number, reply, around)
                 })
             }
-            FolderFrame::Leave { folder } => {
-                self.tell(folder, out, |folder, turn| folder.parted(&peer, None, turn))
-            }
             FolderFrame::Gone { folder, why } => {
-                self.tell(folder, out, |folder, turn| folder.parted(&peer, Some(why), turn))
+                self.tell(folder, out, |folder, turn| folder.parted(&peer, why, turn))
             }
             FolderFrame::Digest { folder, buckets } => {
                 self.tell(folder, out, |folder, turn| folder.digest(&peer, &buckets, turn))
             }
-            FolderFrame::Status { folder, status } => {
-                self.tell(folder, out, |folder, turn| folder.reported(&peer, status, None, turn))
-            }
             FolderFrame::Report { folder, status, statement } => {
                 self.tell(folder, out, |folder, turn| {
-                    folder.reported(&peer, status, Some(*statement), turn)
+                    folder.reported(&peer, status, *statement, turn)
                 })
             }
             FolderFrame::Entries { folder, number, entries }
@@ -609,11 +604,8 @@ impl Folders {
                 let member = self.folders.get_mut(&folder).and_then(|f| f.members.get_mut(&peer));
                 member.into_iter().for_each(|member| member.taken(number));
             }
-            FolderFrame::Ask { request, folder, path, content, part } => {
-                self.asked(peer, request, folder, &[(path, content, part)], true, out)
-            }
-            FolderFrame::AskMany { request, folder, parts } => {
-                self.asked(peer, request, folder, &parts, false, out)
+            FolderFrame::Ask { request, folder, parts, urgent } => {
+                self.asked(peer, request, folder, &parts, urgent, out)
             }
             FolderFrame::Nope { request, why } => {
                 self.refused(Holder::Member(peer), request, why, out)
@@ -753,7 +745,7 @@ impl Folders {
         let mut demands = BTreeMap::new();
         let asked = self.browsing.demands().map(|member| (member, Urgency::Job));
         for (peer, urgency) in contacts.chain(notified).chain(asked) {
-            if !self.peers.contains_key(&peer) {
+            if !self.peers.contains(&peer) {
                 let known = demands.entry(peer).or_insert(urgency);
                 *known = urgency.min(*known);
             }

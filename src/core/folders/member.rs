@@ -17,7 +17,6 @@ use super::entry::{Entry, Kind};
 use super::event::Effect;
 use super::filter::is_rules_file;
 use super::frame::{ENTRIES_MAX, FolderFrame, Progress};
-use super::git::unsynced::UnsyncedReferences;
 use super::index::{FolderPath, Index};
 use super::key::FolderId;
 use super::outbox::{FRESH_MAX, Outbox};
@@ -123,10 +122,6 @@ pub(super) struct Outlook<'a> {
 /// A linked peer that has the ticket.
 #[derive(Debug)]
 pub(super) struct Member {
-    /// Whether the member understands the frames from [`FolderFrame::Status`] on.
-    pub modern: bool,
-    /// Whether it sends and understands [`FolderFrame::Report`].
-    pub makes_statements: bool,
     pub receipt: Receipt,
     pub clock: ClockOffset,
     pub flushes: Flushes,
@@ -150,7 +145,6 @@ pub(super) struct Member {
     /// Paths at which the member's newer entry was ignored for lack of rights. They are reported as
     /// wanted, so that a member that does not know its role never takes its changes for delivered.
     pub refused: BTreeSet<FolderPath>,
-    pub packed: UnsyncedReferences,
     /// Whether wants depend on the member, and whether those of a restore do.
     pub supplies: bool,
     pub restores: bool,
@@ -191,9 +185,8 @@ pub(super) struct Member {
 
 impl Member {
     /// `joining`: whether this node has not seen the folder's ignore rules yet.
-    pub fn new(modern: bool, joining: bool, now: Time) -> Member {
+    pub fn new(joining: bool, now: Time) -> Member {
         Member {
-            modern,
             clock: ClockOffset::default(),
             unverified: false,
             is_midway: false,
@@ -225,8 +218,6 @@ impl Member {
             probe: now.0,
             unprobed: true,
             probe_at: now,
-            makes_statements: false,
-            packed: UnsyncedReferences::default(),
             receipt: Receipt::default(),
             flushes: Flushes::default(),
             repeats_report: false,
@@ -234,10 +225,7 @@ impl Member {
     }
 
     /// Has the member send all entries that this node lacks, even those that it has sent before.
-    pub fn recheck(&mut self, now: Time) {
-        if !self.modern {
-            self.compare_at = now;
-        }
+    pub fn recheck(&mut self) {
         // It sends those again that it has not excluded since.
         self.contested.clear();
         self.receipt = Receipt::default();
@@ -252,7 +240,7 @@ impl Member {
         let mut pairs: Vec<(u64, u64)> =
             index.digests().iter().enumerate().map(|(at, ours)| (*ours, theirs(at))).collect();
         let may_have_rules = pairs.iter().any(|(ours, theirs)| *theirs != 0 && theirs != ours);
-        if self.modern && self.compared {
+        if self.compared {
             // The member has forgotten nothing, so buckets that are being sent can wait for the next comparison.
             let sweeping =
                 pairs.iter_mut().enumerate().filter(|(at, _)| self.outbox.is_sweeping(*at));
@@ -266,9 +254,7 @@ impl Member {
         self.quiet_until =
             self.quiet_until.filter(|_| may_have_rules).map(|until| until.min(now + RULES_AWAITED));
         self.compared = true;
-        if self.modern {
-            self.answered = pairs;
-        }
+        self.answered = pairs;
     }
 
     /// The member has sent entries. Its ignore rules would have been the first.
@@ -282,11 +268,6 @@ impl Member {
         self.unprobed = true;
     }
 
-    /// Asks the member for a new report.
-    pub fn probe(&mut self) {
-        self.unprobed = true;
-    }
-
     /// Notes that the member's entry for this path was ignored for lack of rights.
     pub fn refuse(&mut self, path: FolderPath) {
         if self.refused.len() < ENTRIES_MAX {
@@ -297,10 +278,7 @@ impl Member {
     /// The member has received a message.
     pub fn taken(&mut self, number: u32) {
         let at = self.sent.iter().position(|(sent, _, _)| *sent == number);
-        // A member that never reports cannot be waited for.
-        if let Some((_, _, paths)) = at.and_then(|at| self.sent.remove(at))
-            && self.progress.is_some()
-        {
+        if let Some((_, _, paths)) = at.and_then(|at| self.sent.remove(at)) {
             self.pending += paths.len();
             self.taken_since_probe += paths.len();
         }
@@ -375,7 +353,7 @@ impl Member {
 
     /// Asks the member to publish its saves, unless the number is 0.
     pub fn ask_to_flush(&mut self, number: u64, now: Time) {
-        if self.makes_statements && std::mem::replace(&mut self.flushes.ours, number) != number {
+        if std::mem::replace(&mut self.flushes.ours, number) != number {
             self.flushes.asked_at = now;
         }
     }
@@ -392,8 +370,7 @@ impl Member {
     /// Whether the member has yet to say what this node lacks. One that never reports is not waited for; its backlog
     /// stays unknown.
     pub fn is_comparing(&self, now: Time) -> bool {
-        self.modern
-            && (self.progress.is_some() || now.since(self.met_at) < LOST_AFTER)
+        (self.progress.is_some() || now.since(self.met_at) < LOST_AFTER)
             && self
                 .progress
                 .is_none_or(|theirs| !theirs.compared || theirs.echo < self.recheck_probe)
@@ -422,7 +399,7 @@ impl Member {
     pub fn postpone_digest(&mut self, now: Time) {
         let is_periodic = self.compare_at.since(self.compared_at) >= COMPARE_EVERY;
         let is_recent = now.since(self.compared_at) < LOW_POWER_COMPARE_EVERY;
-        if self.compare_at <= now && is_periodic && is_recent && self.modern && self.compared {
+        if self.compare_at <= now && is_periodic && is_recent && self.compared {
             self.compare_at = now + COMPARE_EVERY;
         }
     }
@@ -465,18 +442,9 @@ impl Member {
         {
             frames.push(frame);
         }
-        let is_announcing = self.makes_statements && !frames.is_empty();
-        match self.next_report(outlook, repeats || is_announcing, now) {
-            Some(status) if self.makes_statements => send(FolderFrame::Report {
-                folder,
-                status,
-                statement: Box::new(Statement {
-                    last_entries: self.number,
-                    ..(outlook.statement)(self)
-                }),
-            }),
-            Some(status) => frames.push(FolderFrame::Status { folder, status }),
-            None => {}
+        if let Some(status) = self.next_report(outlook, repeats || !frames.is_empty(), now) {
+            let statement = Statement { last_entries: self.number, ..(outlook.statement)(self) };
+            send(FolderFrame::Report { folder, status, statement: Box::new(statement) });
         }
         frames.into_iter().for_each(send);
     }
@@ -514,9 +482,6 @@ impl Member {
     }
 
     fn next_report(&mut self, outlook: &Outlook, is_due: bool, now: Time) -> Option<Progress> {
-        if !self.modern {
-            return None;
-        }
         let unsent = self.unsent();
         let repeat = self.probe_at <= now && self.backlog() != Some(0);
         // Entries that the member has already change none of its counts, so only a probe makes it report them.
@@ -540,27 +505,24 @@ impl Member {
         };
         let report = Reported { progress, stamps: outlook.stamps, flushes: self.flushes };
         self.report_at = None;
-        if let Some((last, at)) = self.reported.as_mut().filter(|_| !is_due) {
-            if !self.makes_statements {
-                *last = Reported { progress: last.progress, ..report };
-            }
-            if *last == report {
+        if let Some((last, at)) = self.reported.filter(|_| !is_due) {
+            if last == report {
                 return None;
             }
-            if last.milestones() == report.milestones() && now < *at + REPORT_EVERY {
-                self.report_at = Some(*at + REPORT_EVERY);
+            if last.milestones() == report.milestones() && now < at + REPORT_EVERY {
+                self.report_at = Some(at + REPORT_EVERY);
                 return None;
             }
         }
         let last = self.reported.replace((report, now));
-        self.repeats_report = self.makes_statements && last.is_none_or(|(last, _)| last != report);
+        self.repeats_report = last.is_none_or(|(last, _)| last != report);
         Some(progress)
     }
 
     /// The next time at which [`Member::send`] has something to do if no entry changes before.
     pub fn next_wake(&self) -> Time {
         let lost = self.sent.front().map(|(_, at, _)| *at + LOST_AFTER);
-        let probe = (self.modern && self.backlog() != Some(0)).then_some(self.probe_at);
+        let probe = (self.backlog() != Some(0)).then_some(self.probe_at);
         [lost, probe, self.report_at, self.repeat_at, self.quiet_until]
             .into_iter()
             .flatten()

@@ -160,7 +160,7 @@ mod tests {
         assert_eq!(postcard::from_bytes::<RemovalRecord>(&bytes).unwrap(), record);
         let folder = FolderId([3; 16]);
         let frame = FolderFrame::Accepted { folder, node: NodeId([4; 32]), at_ms: 5, accepted };
-        let bytes = [&[19][..], &[3; 16], &[4; 32], &bytes[..7]].concat();
+        let bytes = [&[16][..], &[3; 16], &[4; 32], &bytes[..7]].concat();
         assert_eq!(postcard::to_stdvec(&frame).unwrap(), bytes);
     }
 }

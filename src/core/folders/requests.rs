@@ -101,16 +101,6 @@ impl Request {
         self.parts.into_iter().map(|(_, part)| part).filter(move |_| !self.is_read)
     }
 
-    /// `single`: whether to use the frame for one part. None if there are no parts.
-    fn frame(&self, request: u64, single: bool) -> Option<FolderFrame> {
-        let ContentPart { folder, ref path, content, part } = self.parts.first()?.1;
-        if single {
-            let path = Text::first_of(path);
-            return Some(FolderFrame::Ask { request, folder, path, content, part });
-        }
-        Some(FolderFrame::AskMany { request, folder, parts: List::first_of(self.named()) })
-    }
-
     fn named(&self) -> impl Iterator<Item = NamedPart> {
         self.parts.iter().map(|(_, one)| (Text::first_of(&one.path), one.content, one.part))
     }
@@ -132,15 +122,13 @@ fn cancel(holder: Holder, request: u64, calls: &mut Vec<ReplicaCall>, out: &mut 
 }
 
 /// The open requests to a peer, and the end of its pause.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Peer {
     open: BTreeMap<u64, Request>,
     /// The bundle that is being filled, and when it is sent at the latest.
     filling: Option<(Request, Time)>,
-    /// The size of bundles; none if the peer does not know them.
-    bundle_bytes: Option<u64>,
-    /// Whether it serves the parts of delta transfers.
-    deltas: bool,
+    /// The size of bundles.
+    bundle_bytes: u64,
     paused_until: Time,
     /// When the open requests time out, unless an answer comes first.
     deadline: Time,
@@ -148,6 +136,20 @@ struct Peer {
     timeouts: u32,
     /// When the wait for the next answer began.
     waiting_since: Time,
+}
+
+impl Default for Peer {
+    fn default() -> Peer {
+        Peer {
+            open: BTreeMap::new(),
+            filling: None,
+            bundle_bytes: BUNDLE_BYTES_MIN,
+            paused_until: Time(0),
+            deadline: Time(0),
+            timeouts: 0,
+            waiting_since: Time(0),
+        }
+    }
 }
 
 impl Peer {
@@ -165,9 +167,9 @@ impl Peer {
     fn takes_more(&self, now: Time, manner: Manner) -> bool {
         let (requests, bytes) = if manner == Manner::Urgent { URGENT_ROOM } else { (0, 0) };
         let most = requests + if self.timeouts > 0 { 1 } else { OPEN_MAX };
-        let window = match self.bundle_bytes {
-            Some(bundle) if manner != Manner::Urgent => bundle * BUNDLES_OPEN,
-            _ => PEER_BYTES_MAX + bytes,
+        let window = match manner {
+            Manner::Urgent => PEER_BYTES_MAX + bytes,
+            Manner::Alone | Manner::Bundled => self.bundle_bytes * BUNDLES_OPEN,
         };
         // The bundle that is being filled does not count, so that the end of the window does not cut it short.
         let cost: u64 = self.open.values().map(|request| request.cost).sum();
@@ -175,11 +177,11 @@ impl Peer {
     }
 
     fn resize_bundles(&mut self, waited: Duration) {
-        self.bundle_bytes = self.bundle_bytes.map(|bytes| match waited {
-            _ if waited < ANSWER_TIMES.0 => (bytes * 2).min(BUNDLE_BYTES_MAX),
-            _ if waited > ANSWER_TIMES.1 => (bytes / 2).max(BUNDLE_BYTES_MIN),
-            _ => bytes,
-        });
+        if waited < ANSWER_TIMES.0 {
+            self.bundle_bytes = (self.bundle_bytes * 2).min(BUNDLE_BYTES_MAX);
+        } else if waited > ANSWER_TIMES.1 {
+            self.bundle_bytes = (self.bundle_bytes / 2).max(BUNDLE_BYTES_MIN);
+        }
     }
 }
 
@@ -214,13 +216,6 @@ impl Requests {
 
     pub fn configure(&mut self, now: Time, limit: u64) {
         self.limit.configure(now, limit);
-    }
-
-    /// A peer understands bundles, and perhaps deltas.
-    pub fn allow_bundles(&mut self, peer: Holder, deltas: bool) {
-        let peer = self.peers.entry(peer).or_default();
-        peer.bundle_bytes = Some(BUNDLE_BYTES_MIN);
-        peer.deltas = deltas;
     }
 
     /// The exchange has requested bytes. The limit here counts them, too.
@@ -276,20 +271,18 @@ impl Requests {
         out: &mut Vec<Effect>,
     ) {
         let peer = self.peers.entry(id).or_default();
-        let is_older = peer.bundle_bytes.is_none();
-        if !peer.deltas {
+        if let Holder::Replica(_) = id {
             part.part = part.part.plain();
         }
         self.limit.take(now, part.bytes(), manner == Manner::Urgent);
         self.last_folder = Some(part.folder);
         self.open += u64::from(part.bytes());
-        let Some(most) =
-            peer.bundle_bytes.filter(|_| manner == Manner::Bundled && peer.timeouts == 0)
-        else {
+        if manner != Manner::Bundled || peer.timeouts > 0 {
             let mut request = Request::default();
             request.push(part);
-            return self.send(now, id, request, is_older || manner == Manner::Urgent, out);
-        };
+            return self.send(now, id, request, manner == Manner::Urgent, out);
+        }
+        let most = peer.bundle_bytes;
         let full = peer.filling.take_if(|(bundle, _)| !bundle.has_room(&part, most));
         peer.filling.get_or_insert_with(|| (Request::default(), now + FILL_FOR)).0.push(part);
         let filled = peer.filling.take_if(|(bundle, _)| bundle.cost >= most);
@@ -331,16 +324,17 @@ impl Requests {
         }
     }
 
-    fn send(&mut self, now: Time, id: Holder, open: Request, single: bool, out: &mut Vec<Effect>) {
+    fn send(&mut self, now: Time, id: Holder, open: Request, urgent: bool, out: &mut Vec<Effect>) {
+        let Some(&(_, ContentPart { folder, .. })) = open.parts.first() else { return };
         self.next += 1;
         let request = self.next | FOLDER_REQUEST;
         match id {
             Holder::Member(peer) => {
-                let Some(frame) = open.frame(request, single) else { return };
+                let parts = List::first_of(open.named());
+                let frame = FolderFrame::Ask { request, folder, parts, urgent };
                 out.push(Effect::Ask { peer, request, frame, bytes: open.bytes });
             }
             Holder::Replica(replica) => {
-                let Some(&(_, ContentPart { folder, .. })) = open.parts.first() else { return };
                 let parts = open.named().collect();
                 self.replica_calls.push(ReplicaCall::Fetch { replica, request, folder, parts });
             }
@@ -390,7 +384,7 @@ impl Requests {
         for (id, peer) in &mut self.peers {
             if !peer.open.is_empty() && peer.deadline <= now {
                 peer.timeouts = peer.timeouts.saturating_add(1);
-                peer.bundle_bytes = peer.bundle_bytes.and(Some(BUNDLE_BYTES_MIN));
+                peer.bundle_bytes = BUNDLE_BYTES_MIN;
                 peer.open.keys().for_each(|n| cancel(*id, *n, &mut self.replica_calls, out));
                 let unsent = peer.filling.take().map(|(bundle, _)| bundle);
                 for request in std::mem::take(&mut peer.open).into_values().chain(unsent) {

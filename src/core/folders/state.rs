@@ -39,7 +39,7 @@ pub struct FolderState {
     pub members: BTreeMap<NodeId, MemberRecord>,
     /// Mass changes, oldest first. The history protects the state before each.
     pub mass_changes: Vec<MassChange>,
-    /// What is known about the changes of removed nodes. It is saved separately, so that older versions can read the rest.
+    /// What is known about the changes of removed nodes. It is saved separately.
     #[serde(skip)]
     pub removals: BTreeMap<NodeId, RemovalRecord>,
     /// Which alerts have ended on any member. It is saved separately, too.
@@ -67,6 +67,18 @@ pub struct FolderState {
     /// removed instead of published. They are saved separately, before the deletions are made.
     #[serde(skip)]
     pub emptied: BTreeSet<FolderPath>,
+    /// All further state. It is saved separately, too.
+    #[serde(skip)]
+    pub named: NamedState,
+}
+
+/// The state that is saved with the names of its fields, as JSON. A field that was not saved gets
+/// its default, so a new one needs no migration.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NamedState {
+    /// The encrypted replicas of other folders that the user has let read this one.
+    pub plain_replicas: BTreeSet<NodeId>,
 }
 
 /// What is needed to follow renamed directories.
@@ -155,7 +167,7 @@ pub struct MemberRecord {
     pub presence: Presence,
     /// Whether it has left the folder.
     pub left: bool,
-    /// Whether it runs a version that does not report its backlog.
+    /// Whether it was last seen with version 0.2, which reported neither its backlog nor exclusions.
     pub legacy: bool,
     /// Whether it excludes paths.
     pub partial: bool,

@@ -57,8 +57,6 @@ pub struct FolderRow {
     pub diverged: Vec<String>,
     /// The references that got a commit while another device renamed or deleted their repository.
     pub stranded: Vec<String>,
-    /// The repositories in which a member with an older version has packed references.
-    pub packed_elsewhere: Vec<(NodeId, String)>,
     /// Local changes that are not published: all of them in a receive-only folder, otherwise the held ones.
     pub local: LocalChanges,
     /// Why local changes are held. Each hold ends with `folder confirm` or `folder revert`.
@@ -114,7 +112,6 @@ impl FolderRow {
             busy: Vec::new(),
             diverged: Vec::new(),
             stranded: Vec::new(),
-            packed_elsewhere: Vec::new(),
             local: LocalChanges::default(),
             holds: Vec::new(),
             alerts: Vec::new(),
@@ -283,8 +280,6 @@ pub struct MemberStatus {
     pub differing: u64,
     /// Whether it excludes paths, or ignores files that this node has. Its backlog does not count them.
     pub partial: bool,
-    /// Whether it runs a version that does not report its backlog.
-    pub legacy: bool,
     /// Present if it is an encrypted replica.
     pub replica: Option<ReplicaStatus>,
     /// What it has, and how much of that is here.
@@ -309,7 +304,6 @@ impl MemberStatus {
             failing: 0,
             differing: 0,
             partial: false,
-            legacy: false,
             replica: None,
             observed: Observation::default(),
             lacks_files: false,

@@ -44,7 +44,7 @@ pub struct FolderTicket {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadFolderTicket {
     /// The text does not begin like the ticket of a folder.
-    #[error("a folder ticket starts with {KIND}{VERSION}; {PROGRAM} folder add DIR prints one")]
+    #[error("a folder ticket starts with {KIND}{VERSION}; {PROGRAM} folder ticket NAME prints one")]
     Other,
     /// A later version of the program made the ticket.
     #[error("this ticket was created by a newer version of kith; upgrade to use it")]

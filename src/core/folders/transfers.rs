@@ -17,23 +17,17 @@ use super::replica::protocol::{Denial, ReplicaError};
 use super::requests::{ReplicaCall, Request};
 use super::uploads::nope;
 
-/// Older peers cannot mark requests as urgent. Those of up to this many bytes count as urgent.
-const SMALL_BYTES: u64 = 64 << 10;
-
 impl Folders {
-    /// A peer asks for parts. `single`: whether it used the frame for one part.
+    /// A peer asks for parts.
     pub(super) fn asked(
         &mut self,
         peer: NodeId,
         request: u64,
         folder: FolderId,
         parts: &[NamedPart],
-        single: bool,
+        urgent: bool,
         out: &mut Vec<Effect>,
     ) {
-        let marks_urgency = self.peers.get(&peer).is_some_and(|peer| peer.deltas);
-        let is_small = || parts.iter().all(|(_, content, _)| content.bytes <= SMALL_BYTES);
-        let urgent = single && (marks_urgency || is_small());
         let file = |(path, content, part): &NamedPart| {
             Ok((self.file_for(&peer, folder, path, *content, *part)?, *part))
         };
@@ -61,9 +55,7 @@ impl Folders {
         let current = row.filter(|row| {
             row.kind().content() == Some(content) && row.entry.kind.content() == Some(content)
         });
-        let earlier = row.is_some_and(Row::is_shared)
-            && folder.view().may_write(peer)
-            && self.peers.get(peer).is_some_and(|peer| peer.history);
+        let earlier = row.is_some_and(Row::is_shared) && folder.view().may_write(peer);
         if current.is_none() && !earlier {
             // `Absent` withdraws the entry, so it is not the answer to a mere local change.
             let listed = row.is_some_and(|row| row.entry.kind.content() == Some(content));

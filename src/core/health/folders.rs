@@ -105,7 +105,7 @@ impl FolderFacts {
             ReplicaTrouble::Failing(ReplicaError::Denied(Denial::Disk(_))) => {
                 Finding::about(Kind::ReplicaStorage, device, None)
             }
-            ReplicaTrouble::Failing(_) | ReplicaTrouble::OlderVersion => {
+            ReplicaTrouble::Failing(_) => {
                 Finding { depends_on: vec![me], ..self.about(Kind::ReplicaFailing, device) }
             }
             ReplicaTrouble::Unreadable(count, _) => {
@@ -168,10 +168,6 @@ impl FolderFacts {
                     "accept the folder on that device",
                 ),
                 _ if self.row.paused => (unconfirmed, "resume the folder here"),
-                // An older version cannot vouch, but warns of its backup by itself.
-                Some(Reason::Unvouched(_, source)) if self.is_older_and_online(source) => {
-                    return None;
-                }
                 Some(reason @ Reason::Unvouched(..)) => (
                     format!("{unconfirmed}: {}", describe(reason, facts)),
                     "switch on a device that keeps the whole folder",
@@ -197,12 +193,6 @@ impl FolderFacts {
         let age = overdue(since_ms?, facts)?;
         let text = format!("it has been paused for {age}, so new work in it has no second copy");
         Some(Finding { text, since_ms, ..self.about(Kind::Paused, facts.view.me) })
-    }
-
-    fn is_older_and_online(&self, id: NodeId) -> bool {
-        self.row.members.iter().any(|one| {
-            one.id == id && one.presence == Presence::Online && one.observed.summary.mark == 0
-        })
     }
 
     /// Whether the first scan is running, before which nothing is sent.

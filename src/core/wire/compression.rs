@@ -58,7 +58,7 @@ pub fn decompress(compressed: &[u8], buffer: &mut [u8]) -> Result<(), InvalidCom
 pub fn compress_frame(frame: &Frame, encoded: &[u8]) -> Option<Frame> {
     let Frame::Folders(
         FolderFrame::Entries { .. }
-        | FolderFrame::AskMany { .. }
+        | FolderFrame::Ask { .. }
         | FolderFrame::History { .. }
         | FolderFrame::Digest { .. }
         | FolderFrame::Report { .. },
@@ -146,7 +146,8 @@ mod tests {
             };
             assert_eq!(decompress_frame(bytes, &data), Ok(plain));
         }
-        let join = FolderFrame::Join { folder, proof: [0; 32], known: true, writer: None };
+        let join =
+            FolderFrame::Join { folder: Some(folder), proof: [0; 32], known: true, writer: None };
         assert_eq!(compress_frame(&Frame::Folders(join), &[0; 1_000]), None);
     }
 

@@ -450,12 +450,17 @@ mod tests {
         let entry = Entry { kind, modified_ns: -1, by: Text::default(), version };
         let entries = List::first_of([(path.clone(), entry)]);
         [
-            FolderFrame::Join { folder, proof: [1; 32], known: true, writer: None },
-            FolderFrame::Leave { folder },
+            FolderFrame::Join { folder: Some(folder), proof: [1; 32], known: true, writer: None },
+            FolderFrame::Gone { folder, why: kith_folders::frame::Absence::Left },
             FolderFrame::Digest { folder, buckets: List::first_of([u64::MAX; 1_024]) },
             FolderFrame::Entries { folder, number: 1, entries },
             FolderFrame::Taken { folder, number: 1 },
-            FolderFrame::Ask { request: 1 << 63, folder, path, content, part: Part::Piece(2) },
+            FolderFrame::Ask {
+                request: 1 << 63,
+                folder,
+                parts: List::first_of([(path, content, Part::Piece(2))]),
+                urgent: true,
+            },
             FolderFrame::Nope { request: 1 << 63, why: Reject::Absent },
         ]
     }

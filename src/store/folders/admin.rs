@@ -193,6 +193,7 @@ impl FolderStore {
             (Item::Safety, encode(&state.safety)),
             (Item::PendingRenames, encode(&state.pending_renames)),
             (Item::Emptied, encode(&state.emptied)),
+            super::tables::named_item(&state),
             (Item::Guard, encode(&guard)),
             (Item::Privacy, encode(&privacy)),
             (Item::WorkTrees, encode(&BTreeMap::<String, BTreeSet<String>>::new())),

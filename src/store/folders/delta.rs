@@ -34,7 +34,7 @@ pub(super) struct Delta {
     changed: Vec<u32>,
     /// Pieces that begin at or after this offset are fetched whole.
     useful_until: u64,
-    /// Made when the first chunk list comes. An older peer sends none.
+    /// Made when the first chunk list comes. A replica sends none.
     basis: Option<Basis>,
     /// The pieces whose slices are requested.
     plans: BTreeMap<u32, DeltaPlan>,

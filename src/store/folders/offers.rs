@@ -1,4 +1,4 @@
-//! The offers of folders that this node has made and received. They have their own file, which older versions ignore.
+//! The offers of folders that this node has made and received. They have their own file.
 
 use std::io::ErrorKind;
 use std::path::PathBuf;

@@ -27,7 +27,7 @@ use super::partial::Partials;
 use super::root::Abilities;
 use super::skipped::Skipped;
 use super::snapshots::SnapshotState;
-use super::tables::{Change, Folder, Item, Tables};
+use super::tables::{Change, Folder, Item, Tables, named_item};
 use super::vanished::Vanished;
 use crate::boot_ms;
 use crate::database::{DbError, encode};
@@ -263,6 +263,7 @@ impl Site {
             items.push((Item::Renames, encode(&state.renames)));
             items.push((Item::PendingRenames, encode(&state.pending_renames)));
             items.push((Item::Emptied, encode(&state.emptied)));
+            items.push(named_item(state));
             if !state.removals.is_empty() {
                 items.push((Item::Removals, encode(&state.removals)));
             }

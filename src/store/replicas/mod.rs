@@ -1,6 +1,6 @@
 //! The encrypted replicas that this node stores for others, or is offered.
 //!
-//! Their list has its own file in the state directory, which older versions ignore. Only [`ReplicaStore::rows`] and
+//! Their list has its own file in the state directory. Only [`ReplicaStore::rows`] and
 //! [`ReplicaStore::row`] never block.
 
 mod copies;

@@ -13,9 +13,9 @@ use super::{
     CODE, KIB, address, hosted, recover, replicate, replicated, share_encrypted, take_recovered,
     try_recover, visit,
 };
-use crate::common::wait_until;
+use crate::common::{Done, wait_until};
 use crate::folders::machine::{Machine, converge, list, noise, stopped, walk};
-use crate::folders::sharing::assert_refused;
+use crate::folders::sharing::{assert_refused, until_offered};
 
 /// The secrets that occur, raw or in hex, in a machine's files, its log or its API.
 fn known_to(machine: &Machine, secrets: &[Vec<u8>]) -> Vec<String> {
@@ -162,12 +162,47 @@ fn a_replica_gets_only_the_ports_that_are_offered_to_it_by_name() {
 #[test]
 #[ignore = "full: slow"]
 fn a_replica_gets_another_folder_in_plain_text_only_on_purpose() {
-    let [desk, _vps] = replicated(["desk", "vps"], &[]);
+    let [desk, vps] = replicated(["desk", "vps"], &[]);
     desk.sh("mkdir photos");
     desk.folder(&["add", "photos"]);
     assert_refused(desk.try_folder(&["share", "photos", "--with", "vps"]), "--plain");
     assert!(desk.folder(&["members", "photos"]).contains("no other members"));
     assert!(desk.folder(&["share", "photos", "--with", "vps", "--plain"]).contains("offered"));
+    until_offered(&vps, 1);
+    vps.folder(&["accept", "photos", "photos"]);
+    desk.sh("echo sun > photos/a");
+    wait_until("the replica has the file", || vps.at("photos/a").exists());
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn the_folder_of_a_replica_is_joined_only_on_purpose() {
+    let [desk, vps] = replicated(["desk", "vps"], &[]);
+    vps.sh("mkdir a b c");
+    vps.node().tell(&["sync", "a", "desk"]);
+    vps.node().tell(&["sync", "b", "desk"]);
+    vps.folder(&["add", "c"]);
+    let ticket = vps.folder(&["ticket", "c"]);
+    until_offered(&desk, 2);
+    for line in ["sync a", "sync a --plain", "sync a vps", "folder accept a a"] {
+        assert_needs_plain(desk.node().ask(&Vec::from_iter(line.split(' '))));
+    }
+    assert_needs_plain(desk.try_folder(&["accept", "--all"]));
+    assert_needs_plain(desk.try_folder(&["join", ticket.trim(), "c"]));
+    assert_eq!(list(&desk.node().json("folders")["folders"]).len(), 1);
+
+    desk.node().tell(&["sync", "a", "vps", "--plain"]);
+    desk.folder(&["accept", "b", "b", "--plain"]);
+    desk.folder(&["join", ticket.trim(), "c", "--plain"]);
+    desk.sh("for dir in a b c; do echo text > $dir/file; done");
+    wait_until("the replica has the files", || {
+        ["a/file", "b/file", "c/file"].iter().all(|path| vps.at(path).exists())
+    });
+}
+
+#[track_caller]
+fn assert_needs_plain(done: Done) {
+    assert!(done.code != Some(0) && format!("{done:?}").contains("--plain"), "{done:?}");
 }
 
 #[test]

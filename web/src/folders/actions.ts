@@ -43,7 +43,7 @@ const dismiss = simple("dismiss", "alerts dismissed");
 const confirm: Action = async (folder, changed) => {
   const isConfirmed = folder.stopped === "root_missing"
     ? confirmed(`Delete all files of ${nameOf(folder)}?`, "The folder's directory is missing here. All its files will be deleted on all devices.", "Delete on all devices")
-    : confirmed(`Confirm the changes in ${nameOf(folder)}?`, `${count(folder.local_changes ?? 0, "held change")}, including deletions, will be applied on all devices.`, "Confirm");
+    : confirmed(`Confirm the changes in ${nameOf(folder)}?`, `${count(folder.local_changes, "held change")}, including deletions, will be applied on all devices.`, "Confirm");
   if (!(await isConfirmed)) return;
   await control("confirm", { folder: folder.path }, changed, (done) => `Confirmed ${count(done.count, "change")}`);
 };
@@ -59,7 +59,7 @@ const revert: Action = async (folder, changed) => {
 };
 
 export const purge: Action = async (folder, changed) => {
-  const words = `All stored versions on this device (${size(folder.history?.bytes ?? 0)}) are deleted, including deleted files. This cannot be undone.`;
+  const words = `All stored versions on this device (${size(folder.history.bytes)}) are deleted, including deleted files. This cannot be undone.`;
   if (!(await confirmed(`Purge the history of ${nameOf(folder)}?`, words, "Purge"))) return;
   await control("purge", { folder: folder.path }, changed, (done) => `Purged ${count(done.count, "version")} (${size(done.bytes)})`);
 };
@@ -98,16 +98,16 @@ export const options: Action = (folder, changed) => {
     CONFIRM_DELETES,
     GITIGNORE,
     IGNORE_LITTER,
-    { name: "history_max", label: "History limit in MiB; 0 for a tenth of the disk", hint: `unchanged: ${size(folder.history?.max_bytes ?? 0)}`, max: 9 },
+    { name: "history_max", label: "History limit in MiB; 0 for a tenth of the disk", hint: `unchanged: ${size(folder.history.max_bytes)}`, max: 9 },
   ];
   const dialog = formDialog(`Settings of ${nameOf(folder)}`, "These settings apply to this device only.", fields, "Save", async (data) => {
     const limit = String(data.get("history_max"));
     const cap = limit ? { history_max_bytes: Number(limit) * MIB } : {};
-    const switched = SWITCHES.filter((name) => name === "confirm_deletes" || data.has(name) !== (folder[name] ?? false));
+    const switched = SWITCHES.filter((name) => name === "confirm_deletes" || data.has(name) !== folder[name]);
     await post<FolderResult>("folders/set", { folder: folder.path, ...Object.fromEntries(switched.map((name) => [name, data.has(name)])), ...cap });
     changed();
   }, "folder settings");
-  for (const name of SWITCHES) (dialog.querySelector(`[name=${name}]`) as HTMLInputElement).checked = folder[name] ?? false;
+  for (const name of SWITCHES) (dialog.querySelector(`[name=${name}]`) as HTMLInputElement).checked = folder[name];
   (dialog.querySelector("[name=history_max]") as HTMLInputElement).pattern = "[0-9]*";
 };
 

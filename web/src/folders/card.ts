@@ -101,10 +101,10 @@ function change(app: App, item: HTMLElement, row: Folder): void {
   setText(part(".problem"), problem || (waits || ""));
   setText(part(".pause"), row.paused ? "Resume" : "Pause");
   // A notice stands in for a problem until that has lasted long enough to be listed.
-  fillNotices(part(".notices"), (row.notices ?? []).filter((notice) => !notice.problem || problems.length === 0), card.run);
+  fillNotices(part(".notices"), row.notices.filter((notice) => !notice.problem || problems.length === 0), card.run);
   fillMembers(part(".settled"), part(".unsettled"), row);
   fillDetails(part(".differences"), row, card.run);
-  const files = [...(row.waiting ?? []).filter((file) => file !== row.problem).map(prefixed("Pending")), ...(row.left_out ?? []).map(prefixed("Not synced"))];
+  const files = [...row.waiting.filter((file) => file !== row.problem).map(prefixed("Pending")), ...row.left_out.map(prefixed("Not synced"))];
   keyed(part(".files"), files, (file) => file, () => h("li"), setText);
   setText(part(":scope > details > summary"), row.conflicts ? `${count(row.conflicts, "conflict")}, history and details` : "History and details");
 }

@@ -112,11 +112,11 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", fi
         h("p", {}, restoreLine(report, ask.dry_run ?? false)),
         undoMs ? button("Undo", "small", () => restore({ path: ask.path, at_ms: undoMs }), { name: "undo" }) : "",
         rows([
-          ...(report.failures ?? []).map((failure) => row(failure.path, `failed: ${visible(failure.why, PATH_MAX)}`)),
-          ...(report.edited_paths ?? []).map((edited) => row(edited, "edited since, so it may still contain the change",
+          ...report.failures.map((failure) => row(failure.path, `failed: ${visible(failure.why, PATH_MAX)}`)),
+          ...report.edited_paths.map((edited) => row(edited, "edited since, so it may still contain the change",
             button("Versions…", "small versions", () => openVersions(folder, `${folder.path}/${edited}`, changed)))),
-          ...(report.deleted_paths ?? []).map((added) => row(added, "added by a removed device")),
-          ...(report.files ?? []).map((file) => row(file.path, versionLine(file))),
+          ...report.deleted_paths.map((added) => row(added, "added by a removed device")),
+          ...report.files.map((file) => row(file.path, versionLine(file))),
         ]),
       ];
     });

@@ -66,11 +66,12 @@ export class FolderOffers {
     const { id, name, upgrade, read_only: readOnly } = offer;
     const words = upgrade ? "Changes made here are then sent to all devices." : "The directory is created if it is missing.";
     const merge: Field = { name: "merge", label: `Merge with files that are already there${readOnly ? "" : ", and send them to all devices"}`, kind: "check" };
-    const fields = upgrade ? [] : [directoryField("path", "Directory"), merge, ...(readOnly ? [] : [RECEIVE_ONLY])];
+    const plain: Field = { name: "plain", label: `Let ${nameOf(offer.from)} read it, although that device stores an encrypted backup`, kind: "check", required: true };
+    const fields = upgrade ? [] : [directoryField("path", "Directory"), merge, ...(readOnly ? [] : [RECEIVE_ONLY]), ...(offer.from_replica ? [plain] : [])];
     const choice = new Choice();
     const dialog = formDialog(`Accept ${visible(name, 80)}`, words, fields, "Accept", async (data) => {
       const place = upgrade ? {} : { path: textIn(data, "path"), merge: data.has("merge"), ...choice.request(data.has("merge")) };
-      report(await post<AcceptedFolders>("folders/accept", { offer: id, ...place, receive_only: data.has("receive_only") }));
+      report(await post<AcceptedFolders>("folders/accept", { offer: id, ...place, plain: data.has("plain"), receive_only: data.has("receive_only") }));
       this.changed();
     }, "accept folder");
     if (upgrade) return;

@@ -1,27 +1,24 @@
-// Texts about what a folder would lose if this device died now. Each is empty for an older daemon.
+// Texts about what a folder would lose if this device died now.
 
-import type { Folder } from "../shapes";
+import type { FolderSafety } from "../shapes";
 import { ago, count, visible } from "../words";
 
-type Safety = Folder["safety"];
-
-export function copiesLine(safety: Safety, now = Date.now()): string {
-  if (!safety) return "";
+export function copiesLine(safety: FolderSafety, now = Date.now()): string {
   const backup = safety.backup_ms ? `last backup ${ago(safety.backup_ms, now)} ago` : "no complete backup yet";
   const copies = safety.copies ? count(safety.copies, "complete copy", "complete copies") : "no confirmed copy";
   return `${copies} · ${safety.has_backup ? backup : "no backup"}`;
 }
 
-export function onlyHereLine(safety: Safety, now = Date.now()): string {
-  if (!safety?.only_here) return "";
+export function onlyHereLine(safety: FolderSafety, now = Date.now()): string {
+  if (!safety.only_here) return "";
   const { only_here: changes, only_here_since_ms: since } = safety;
   const age = since ? `${changes > 1 ? ", the oldest" : ""} for ${ago(since, now)}` : "";
   return `${count(changes, "change")} only on this device${age}`;
 }
 
 /** The paths that the daemon names, and how many it leaves out. */
-export function onlyHerePaths(safety: Safety): string[] {
-  const paths = (safety?.only_here_paths ?? []).map((path) => visible(path, 400));
-  const more = (safety?.only_here ?? 0) - paths.length;
+export function onlyHerePaths(safety: FolderSafety): string[] {
+  const paths = safety.only_here_paths.map((path) => visible(path, 400));
+  const more = safety.only_here - paths.length;
   return more > 0 ? [...paths, `and ${more.toLocaleString("en")} more`] : paths;
 }

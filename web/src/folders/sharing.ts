@@ -55,12 +55,15 @@ async function share(request: AskShareFolder, names: string[]): Promise<FolderSh
   return (await confirmed(`Let ${names.join(", ")} read this folder?`, words, "Share readable")) ? call("folders/share", { ...request, plain: true }) : null;
 }
 
-const replicasOf = ({ members = [] }: Folder): FolderMember[] => members.filter((member) => member.replica);
+const replicasOf = ({ members }: Folder): FolderMember[] => members.filter((member) => member.replica);
+
+const ticketOf = async (folder: string): Promise<string | undefined> => (await attempt(call("folders/ticket", { folder })))?.ticket;
 
 /** Asks who gets the ticket. Replicas are left out, and so are excluded devices, which include former replicas. */
-async function sendTicket(app: App, { name, path, ticket }: Folder): Promise<void> {
+async function sendTicket(app: App, { name, path }: Folder): Promise<void> {
   const listed = await attempt(read("folders/members", { folder: path }));
-  if (listed) askWhoJoins(app, { name: visible(name, 80), ticket }, listed.members.filter(({ access }) => access === "encrypted" || access === "excluded"));
+  const ticket = listed && (await ticketOf(path));
+  if (listed && ticket) askWhoJoins(app, { name: visible(name, 80), ticket }, listed.members.filter(({ access }) => access === "encrypted" || access === "excluded"));
 }
 
 /** Asks which folder to share with a device. */
@@ -90,7 +93,7 @@ export function openSharing(app: App, folder: Folder, changed: () => void): void
     }),
     button("Copy ticket", "ticket", () => {
       dialog.close();
-      void copy(folder.ticket, "Ticket");
+      void ticketOf(folder.path).then((ticket) => ticket !== undefined && copy(ticket, "Ticket"));
     }));
   const form = h("form", { name: "share folder" },
     deviceBoxes(app, "Share with, or change the access of", replicasOf(folder)),

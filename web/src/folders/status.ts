@@ -16,7 +16,7 @@ export const safetyBox = (): HTMLElement =>
 
 export function fillSafety(box: HTMLElement, { safety }: Folder): void {
   setText(partOf(box, "p"), copiesLine(safety));
-  partOf(box, "details").hidden = !safety?.only_here;
+  partOf(box, "details").hidden = !safety.only_here;
   setText(partOf(box, "summary"), onlyHereLine(safety));
   keyed(partOf(box, "ul"), onlyHerePaths(safety), (path) => path, () => h("li", { class: "peer" }), setText);
 }
@@ -34,7 +34,7 @@ export function fillNotices(list: HTMLElement, all: readonly FolderNotice[], run
 }
 
 /** Lists the members that are simply up to date apart from the others. */
-export function fillMembers(settled: HTMLElement, unsettled: HTMLElement, { members = [], paused, state }: Folder): void {
+export function fillMembers(settled: HTMLElement, unsettled: HTMLElement, { members, paused, state }: Folder): void {
   // Such a folder talks to no member, so it knows only whether their devices are online.
   const isIdle = paused || state === "missing";
   function fill(list: HTMLElement, chosen: MemberProgress[]): void {
@@ -47,9 +47,9 @@ export function fillMembers(settled: HTMLElement, unsettled: HTMLElement, { memb
 
 /** Lists the history usage, the unpublished changes, and the paths that are not synced. */
 export function fillDetails(list: HTMLElement, folder: Folder, run: Run): void {
-  const { history, local_paths: local = [], busy = [], freed = [], excluded = [], withheld = [], repaired = [] } = folder;
+  const { history, local_paths: local, busy, freed, excluded, withheld, repaired = [] } = folder;
   const lines: { text: string; path?: string }[] = [
-    ...(history && !folder.paused ? [{ text: `History on this device: ${count(history.versions, "version")}, ${size(history.bytes)} of ${size(history.max_bytes)}` }] : []),
+    ...(!folder.paused ? [{ text: `History on this device: ${count(history.versions, "version")}, ${size(history.bytes)} of ${size(history.max_bytes)}` }] : []),
     ...local.map(({ action, path }) => ({ text: `${capitalized(action)} here, not published: ${path}` })),
     ...repaired.map((path) => ({ text: `Repaired: ${path}` })),
     ...busy.map((path) => ({ text: `Busy: ${path}` })),

@@ -8,8 +8,8 @@ import { ago, count, dayAndTime, nameOf, size, visible } from "../words";
 const EDITS_NAMED = 20;
 
 /** The state of a folder, in the words of the command line. */
-export function stateWords({ state, wanted, stopped, restriction, received, members = [] }: Folder): string {
-  const known = wanted === 0 && received?.state;
+export function stateWords({ state, wanted, stopped, restriction, received, members }: Folder): string {
+  const known = wanted === 0 && received.state;
   if ((state === "syncing" || state === "alone") && known === "incomplete") return known;
   if (state === "syncing" && known === "unknown") return known;
   if (state === "syncing") return `${wanted.toLocaleString("en")} to sync`;
@@ -20,7 +20,7 @@ export function stateWords({ state, wanted, stopped, restriction, received, memb
 }
 
 /** The number and size of a folder's files. The daemon counts only those on this device. */
-export function extentOf({ files, bytes, on_demand: onDemand, freed = [] }: Pick<Folder, "files" | "bytes" | "on_demand" | "freed">): string {
+export function extentOf({ files, bytes, on_demand: onDemand, freed }: Pick<Folder, "files" | "bytes" | "on_demand" | "freed">): string {
   if (!onDemand && freed.length === 0) return `${count(files, "file")} · ${size(bytes)}`;
   return files === 0 ? "all files on demand" : `${count(files, "file")} (${size(bytes)}) here, others on demand`;
 }
@@ -41,18 +41,17 @@ export const storageFacts = ({ bytes, max_bytes: max, keep_s: keep }: Pick<Repli
 
 /** Whether a member is online and known to have every change. */
 export const isSettled = ({ presence, backlog, failing, differing, copy }: MemberProgress): boolean =>
-  presence === "online" && backlog === 0 && failing + differing === 0 && (copy?.state ?? "complete") === "complete";
+  presence === "online" && backlog === 0 && failing + differing === 0 && copy.state === "complete";
 
 /** A member with its presence, backlog and last contact. */
 export function memberLine(member: MemberProgress, now = Date.now()): string {
   const { backlog, replica, last_contact_ms: contact } = member;
   const outdated = member.presence === "offline" || member.presence === "connecting";
-  const unknown = member.legacy ? "older version, backlog unknown" : "backlog unknown";
-  const settled = { complete: "up to date", incomplete: "incomplete", unknown: "not known to be complete" }[member.copy?.state ?? "complete"];
+  const settled = { complete: "up to date", incomplete: "incomplete", unknown: "not known to be complete" }[member.copy.state];
   const parts = [
     replica && "encrypted backup",
     member.presence,
-    typeof backlog !== "number" ? unknown : backlog === 0 ? settled : `needs ${outdated ? "up to " : ""}${count(backlog, "change")}`,
+    typeof backlog !== "number" ? "backlog unknown" : backlog === 0 ? settled : `needs ${outdated ? "up to " : ""}${count(backlog, "change")}`,
     member.failing > 0 && `cannot apply ${count(member.failing, "change")}`,
     member.differing > 0 && count(member.differing, "unpublished local change"),
     member.partial && "ignores or excludes some paths",
@@ -117,7 +116,7 @@ export function excludedLines(root: string, { paths }: Pick<Posts["folders/selec
 
 /** The result of a restore, or its plan. */
 export function restoreLine(report: Restored, preview: boolean): string {
-  const { restored = 1, bytes = 0, replaced = 0, unchanged = 0, approximate = 0, failed = 0, undated = [] } = report;
+  const { restored = 1, bytes, replaced, unchanged, approximate, failed, undated } = report;
   const parts = [
     `${preview ? "Would restore" : "Restored"} ${count(restored, "file")} (${size(bytes)}).`,
     replaced > 0 && `${count(replaced, "existing file")} ${preview ? "would go" : "went"} to the history.`,

@@ -79,14 +79,13 @@ pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
         return Err(failure("a newer recovery code has replaced this one", &remedy));
     }
     let find = || -> Result<Option<Folder>, CliError> {
-        let all = client.call(&op::folders())?.folders;
-        let is_it = |folder: &Folder| {
-            folder
-                .ticket
-                .parse::<FolderTicket>()
-                .is_ok_and(|ticket| ticket.key.id() == archive.folder)
-        };
-        Ok(all.into_iter().find(is_it))
+        for folder in client.call(&op::folders())?.folders {
+            let ticket = membership::tickets(&client, &folder)?.read_ticket.parse::<FolderTicket>();
+            if ticket.is_ok_and(|ticket| ticket.key.id() == archive.folder) {
+                return Ok(Some(folder));
+            }
+        }
+        Ok(None)
     };
     if let Some(other) =
         find()?.filter(|folder| lookup(std::slice::from_ref(folder), &path).is_err())
@@ -106,7 +105,7 @@ pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
         let ticket =
             FolderTicket { key, name: Text::first_of("folder"), hints: Default::default() };
         let mode = FolderMode::default();
-        membership::join(&client, &ticket.to_string(), &args.dir, mode)?;
+        membership::join(&client, &ticket.to_string(), &args.dir, mode, false)?;
         let was_unfinished = UnfinishedRecovery::end(&args.dir)
             .map_err(|error| failure(&error.to_string(), "repeat this command"))?;
         if was_unfinished {

@@ -101,7 +101,6 @@ fn folders_have_a_line_each_and_those_in_trouble_come_first() {
         with: vec![FolderMember { id: status().id, label: "desk".into() }],
         changed_ms: None,
         problem: problem.map(str::to_owned),
-        ticket: String::new(),
         waiting: vec![],
         left_out: vec![],
         ..Folder::default()

@@ -105,8 +105,6 @@ pub enum Silence {
         /// Whether it kept the whole folder when it was last seen.
         keeps_all: bool,
     },
-    /// It runs a version that cannot be browsed.
-    Older,
     /// It has not answered in time.
     NoAnswer,
     /// It does not sync the folder now, or cannot read it.

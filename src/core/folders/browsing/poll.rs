@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use kith_mesh::record::BROWSING;
 use kith_mesh::view::NodeState;
 use kith_mesh::{NodeId, Time};
 
@@ -39,7 +38,7 @@ pub(super) struct Poll {
 
 /// Whether a node is linked, or can be.
 pub(super) fn is_reachable(id: &NodeId, around: &Surroundings) -> bool {
-    around.peers.contains_key(id)
+    around.peers.contains(id)
         || around.graph.node(id).is_some_and(|node| node.state == NodeState::Alive)
 }
 
@@ -51,10 +50,8 @@ pub(super) fn obstacle(id: &NodeId, key: &FolderKey, around: &Surroundings) -> O
         let keeps_all =
             around.folders.get(&key.id()).is_some_and(|folder| folder.view().is_kept_by(id));
         Some(Silence::Offline { keeps_all })
-    } else if around.access.is_held(id) {
-        Some(Silence::NoAnswer)
     } else {
-        around.graph.node(id).filter(|node| !node.card.speaks(BROWSING)).map(|_| Silence::Older)
+        around.access.is_held(id).then_some(Silence::NoAnswer)
     }
 }
 
@@ -110,7 +107,7 @@ impl Poll {
             }
             step.hold_link(*id);
             // A node closes the link if it gets a frame that its card does not promise.
-            if !peers.contains_key(id) || graph.node(id).is_none() {
+            if !peers.contains(id) || graph.node(id).is_none() {
                 *asked_at = None;
             } else if asked_at.is_none_or(|at| now >= at + REPEAT_EVERY) {
                 *asked_at = Some(now);

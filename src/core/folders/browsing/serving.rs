@@ -123,7 +123,7 @@ impl Serving {
             }
             _ => Reply::Refused,
         };
-        if around.peers.contains_key(&peer) {
+        if around.peers.contains(&peer) {
             out.push(reply(peer, number, answer));
         }
         (!damaged.is_empty()).then_some((id, damaged))

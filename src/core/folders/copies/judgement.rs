@@ -298,7 +298,7 @@ fn unsent_saves(holder: &MemberStatus) -> Option<Reason> {
     holder.observed.summary.unpublished.since_ms.map(|_| Reason::Unpublished(Some(holder.id)))
 }
 
-/// Whether a holder is connected and has reported, if its version can.
+/// Whether a holder is connected and has reported.
 fn is_answering(holder: &MemberStatus) -> bool {
-    holder.presence == Presence::Online && (holder.backlog.is_some() || holder.legacy)
+    holder.presence == Presence::Online && holder.backlog.is_some()
 }

@@ -17,7 +17,7 @@ use super::{Folder, Turn, view};
 use crate::contact::Urgency;
 use crate::event::Effect;
 use crate::folder::Miss;
-use crate::frame::{FolderFrame, MEMBERS_MAX};
+use crate::frame::{Absence, FolderFrame, MEMBERS_MAX};
 use crate::holder::Holder;
 use crate::key::FolderId;
 use crate::removal::{Accepted, Removed};
@@ -65,7 +65,7 @@ impl Folder {
     /// Applies a new access check. Returns the linked peers whose rights have changed.
     pub fn set_access(&mut self, access: Arc<Access>, turn: &mut Turn) -> Vec<NodeId> {
         let known: BTreeSet<NodeId> =
-            self.view().known().chain(turn.peers.keys().copied()).collect();
+            self.view().known().chain(turn.peers.iter().copied()).collect();
         let before: Vec<_> = known.into_iter().map(|id| (id, self.terms(&id))).collect();
         let was_receive_only = self.rights.is_receive_only();
         self.rights.own_role = own_role(&access, &self.id, turn.me);
@@ -91,7 +91,7 @@ impl Folder {
                 self.announce_writer(*id, turn);
             }
         }
-        changed.retain(|id| turn.peers.contains_key(id));
+        changed.retain(|id| turn.peers.contains(id));
         changed
     }
 
@@ -124,8 +124,15 @@ impl Folder {
         self.restores.restart_gathering(turn.now);
         if !self.view().talks_to(id) {
             // Otherwise the peer would go on showing this node as online and up to date.
-            turn.out
-                .push(Effect::Send { peer: *id, frame: FolderFrame::Leave { folder: self.id } });
+            self.say_gone(*id, Absence::Unshared, turn);
+        }
+    }
+
+    /// The user lets a device read the folder although it is an encrypted replica of another.
+    pub fn allow_plain(&mut self, replica: NodeId, turn: &mut Turn) {
+        if self.state.named.plain_replicas.insert(replica) {
+            self.state_changed(turn.now);
+            self.contacts.join_at = turn.now;
         }
     }
 
@@ -189,7 +196,7 @@ impl Folder {
         if let Some(linked) = self.members.get_mut(&member) {
             // The entries of this member were ignored before.
             linked.unverified = false;
-            linked.recheck(turn.now);
+            linked.recheck();
         }
         if self.view().may_write(&member) {
             self.announce_writer(member, turn);

@@ -356,7 +356,7 @@ impl Alerts {
     /// Tells a member the recent dismissals.
     pub fn tell(&self, folder: FolderId, peer: NodeId, turn: &mut Turn) {
         let dismissals = List::first_of(self.agreed.recent(turn.unix_ms).cloned());
-        if !dismissals.is_empty() && turn.peers.get(&peer).is_some_and(|peer| peer.removals) {
+        if !dismissals.is_empty() {
             turn.out
                 .push(Effect::Send { peer, frame: FolderFrame::Dismissed { folder, dismissals } });
         }

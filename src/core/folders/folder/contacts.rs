@@ -19,10 +19,6 @@ use crate::status::PATHS_SHOWN;
 
 /// Number of writers that a node contacts: the reachable ones whose ids follow its own. They reach the rest.
 const WRITERS_CONTACTED: usize = 16;
-/// Members of version 0.2.0 do not open links for their changes, so a link is kept with those among this many members.
-const LEGACY_LINKS: usize = 4;
-/// Pause between two links to such a member. It closes a relayed link after a minute without transfers.
-const LEGACY_PAUSE: Duration = Duration::from_secs(2);
 /// Wait between a received change and the check that the other members have it.
 const CHECK_AFTER: Duration = Duration::from_secs(3);
 /// Maximum random addition to that wait, for each member.
@@ -122,7 +118,7 @@ impl Contacts {
         for id in apart.copied().collect::<Vec<NodeId>>() {
             let is_due = check
                 && (folder.backlog_of(&id) != Some(0) || self.has_news_for(&id, copies, turn));
-            let linked = turn.peers.contains_key(&id) && folder.talks_to(&id);
+            let linked = turn.peers.contains(&id) && folder.talks_to(&id);
             let contact = self.of(id, turn);
             contact.expire(turn.now);
             if is_due {
@@ -160,10 +156,11 @@ impl Contacts {
         // Number of syncing writers between this node and the member.
         let mut between = 0;
         for (id, contact) in ring {
-            let Some(sighting) = contact.sighting.filter(|_| folder.talks_to(id)) else { continue };
+            if contact.sighting.is_none() || !folder.talks_to(id) {
+                continue;
+            }
             let writes = folder.may_write(id);
-            let most = if sighting.modern { WRITERS_CONTACTED } else { LEGACY_LINKS };
-            if between < most || !writes || contact.is_awaited() {
+            if between < WRITERS_CONTACTED || !writes || contact.is_awaited() {
                 demands.extend(contact.due(now).map(|urgency| (*id, urgency)));
             }
             between += usize::from(writes && contact.standing != Standing::Absent);
@@ -197,11 +194,7 @@ impl Contacts {
         let contact = self.of(*peer, turn);
         contact.progress = member.progress.unwrap_or_default();
         contact.told = member.told();
-        if !member.modern {
-            contact.finished(true, turn.now);
-            contact.standing = Standing::Unknown;
-            contact.request(Urgency::Routine, turn.now + LEGACY_PAUSE);
-        } else if is_finished {
+        if is_finished {
             contact.finished(member.backlog() == Some(0), turn.now);
         } else {
             contact.interrupted(exchanged, turn.now);
@@ -295,8 +288,7 @@ impl Contacts {
         let mut linked = 0;
         for peer in after.iter().cycle().skip(first).take(after.len().min(SOUGHT_MAX)) {
             let direct = turn.direct.contains(peer);
-            if direct || !turn.peers.contains_key(peer) && Sighting::of(turn.graph, peer).is_none()
-            {
+            if direct || !turn.peers.contains(peer) && Sighting::of(turn.graph, peer).is_none() {
                 turn.out.push(Effect::NeedLink { peer: *peer });
             }
             linked += usize::from(folder.members.contains_key(peer));

@@ -133,10 +133,8 @@ impl Status<'_> {
         spread.except = rules.map(|(path, _)| path.clone()).collect();
         for holder in &row.members {
             // Only files are confirmed one by one. A deletion needs an empty backlog.
-            // Version 0.2 never says that it has dropped a file.
-            let is_heard = !holder.legacy
-                && holder.presence != Presence::Stopped
-                && !holder.observed.is_silent(row.now_ms);
+            let is_heard =
+                holder.presence != Presence::Stopped && !holder.observed.is_silent(row.now_ms);
             let is_done = is_heard && (holder.backlog == Some(0) || row.receive_only);
             let has_files = self.folder.copies.confirms(&holder.id, path, self.view.index);
             match (has_files, is_done) {

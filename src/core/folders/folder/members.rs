@@ -22,8 +22,8 @@ use crate::member::{Member, Outlook, Stamps};
 use crate::outbox::FRESH_MAX;
 use crate::status::Presence;
 
-/// While this many wants are under way, further entries are dropped, and requested again later. Only older versions, or
-/// many members at once, send that many.
+/// While this many wants are under way, further entries are dropped, and requested again later. Only many members at once
+/// send that many.
 pub const WANTS_MAX: usize = 1 << 17;
 /// A message with at most this many entries is taken for a single edit. Its files go first, and are not bundled.
 const EDIT_MAX: usize = 16;
@@ -45,7 +45,7 @@ impl Folder {
             return;
         }
         self.contacts.join_at = turn.now + JOIN_EVERY;
-        for peer in turn.peers.keys() {
+        for peer in turn.peers.iter() {
             if !self.members.contains_key(peer) {
                 self.linked(*peer, turn);
             }
@@ -56,10 +56,11 @@ impl Folder {
     /// Requests links to the members that are not connected, because the user may be waiting for them.
     pub(super) fn seek_members(&mut self, urgency: Urgency, turn: &mut Turn) {
         self.await_members(urgency, turn);
-        let unreachable =
-            self.view().member_ids().into_iter().filter(|id| {
-                !turn.peers.contains_key(id) && Sighting::of(turn.graph, id).is_none()
-            });
+        let unreachable = self
+            .view()
+            .member_ids()
+            .into_iter()
+            .filter(|id| !turn.peers.contains(id) && Sighting::of(turn.graph, id).is_none());
         turn.out.extend(unreachable.take(SOUGHT_MAX).map(|peer| Effect::NeedLink { peer }));
     }
 
@@ -80,20 +81,14 @@ impl Folder {
     /// Proves to a peer that this node has the ticket. `known`: whether the peer has already sent its own proof.
     /// Only a peer that knows the folder's id is sent that id.
     pub fn greet(&self, peer: NodeId, known: bool, turn: &mut Turn) {
-        let Some(link) = turn.peers.get(&peer) else { return };
-        if !self.view().is_talking() || !self.view().talks_to(&peer) {
+        if !turn.peers.contains(&peer) || !self.view().is_talking() || !self.view().talks_to(&peer)
+        {
             return;
         }
         let proof = self.key.proof(turn.me, &peer);
         let writer = self.key.writer_proof(turn.me, &peer);
-        let frame = if known || self.view().knows(&peer) || link.has_named(&self.id) {
-            FolderFrame::Join { folder: self.id, proof, known, writer }
-        } else if link.sharing {
-            FolderFrame::BlindJoin { proof, writer }
-        } else {
-            // If an older version has the ticket, it greets all its peers itself.
-            return;
-        };
+        let folder = (known || self.view().knows(&peer)).then_some(self.id);
+        let frame = FolderFrame::Join { folder, proof, known, writer };
         turn.out.push(Effect::Send { peer, frame });
     }
 
@@ -123,9 +118,7 @@ impl Folder {
             return;
         }
         // A peer that does not know this node has started afresh, so this side does, too.
-        let modern = turn.peers.get(&peer).is_some_and(|peer| peer.history);
-        let mut member = Member::new(modern, self.contacts.joining, turn.now);
-        member.makes_statements = turn.peers.get(&peer).is_some_and(|peer| peer.copies);
+        let mut member = Member::new(self.contacts.joining, turn.now);
         member.unverified = writer.is_some()
             && !self.view().has_write_key(&peer)
             && self.view().role(&peer) == FolderRole::Write;
@@ -142,7 +135,7 @@ impl Folder {
         if let Some(member) = self.members.get_mut(peer) {
             member.digest(&self.index, buckets, turn.now);
             let digest = buckets.iter().copied().fold(0, u64::wrapping_add);
-            self.copies.compared(*peer, digest, member, turn.unix_ms);
+            self.copies.compared(*peer, turn.unix_ms);
             if digest == self.index.digest()
                 && member.progress.is_some_and(|one| one.differing == 0)
             {
@@ -170,7 +163,7 @@ impl Folder {
                 self.copies.surprised_by(*peer, turn.unix_ms);
             }
             member.supplies = true;
-            member.is_midway = member.modern;
+            member.is_midway = true;
         }
         let is_edit = entries.len() <= EDIT_MAX;
         let room = if entries.len() <= FRESH_MAX { 2 * WANTS_MAX } else { WANTS_MAX };
@@ -210,7 +203,7 @@ impl Folder {
         &mut self,
         peer: &NodeId,
         progress: Progress,
-        statement: Option<Statement>,
+        statement: Statement,
         turn: &mut Turn,
     ) {
         let Some(member) = self.members.get_mut(peer) else {
@@ -226,10 +219,7 @@ impl Folder {
         let was_behind = member.backlog() != Some(0);
         member.reported(progress, turn.now);
         let caught_up = member.backlog() == Some(0);
-        match statement {
-            Some(statement) => self.stated(peer, statement, turn),
-            None => self.copies.reported(*peer, member, &self.index, turn.unix_ms),
-        }
+        self.stated(peer, statement, turn);
         self.contacts.confirmations += u64::from(was_behind && caught_up);
         if caught_up && !self.publisher.settling.is_pending() {
             self.upkeep.confirmed_by(*peer, turn.now);
@@ -250,19 +240,12 @@ impl Folder {
         let Some(member) = self.members.get_mut(peer) else { return };
         let sent_ms = member.clock.convert(statement.summary.heard_ms, turn.unix_ms, turn.now);
         statement.convert_times(sent_ms);
-        let older = self.members.iter().filter(|(_, one)| !one.makes_statements).map(|(id, _)| *id);
-        let settled = Vec::from_iter(older.filter(|id| !self.copies.is_in_doubt(id, turn.unix_ms)));
         let has_dropped = self.copies.stated(*peer, &statement, &view!(self), &mut self.replicas);
-        // A note may take an older member's repeated entries for a change. That member has no
-        // reason to report, so it is asked.
-        for id in settled.iter().filter(|id| self.copies.is_in_doubt(id, turn.unix_ms)) {
-            self.members.get_mut(id).into_iter().for_each(Member::probe);
-        }
         let Some(member) = self.members.get_mut(peer) else { return };
         member.announced = Some(statement.last_entries);
         // It may no longer have what this device has left there.
         if has_dropped && member.receipt.intake(0) != Intake::All {
-            member.recheck(turn.now);
+            member.recheck();
         }
         if statement.flush > member.flushes.theirs {
             member.flushes.theirs = statement.flush;
@@ -276,7 +259,7 @@ impl Folder {
     /// Has all members send the entries that this node lacks, because it has forgotten or refused some.
     pub(super) fn recheck(&mut self, turn: &Turn) {
         self.copies.interrupt();
-        self.members.values_mut().for_each(|member| member.recheck(turn.now));
+        self.members.values_mut().for_each(Member::recheck);
         self.contacts.request_all(Urgency::Retry, turn.now);
     }
 
@@ -337,9 +320,9 @@ impl Folder {
             record.last_contact_ms = turn.unix_ms;
             record.presence = Presence::Offline;
             record.left = false;
-            record.legacy = !member.modern;
+            record.legacy = false;
             record.partial = member.progress.map_or(record.partial, |progress| progress.partial);
-            if member.backlog().is_some() || !member.modern {
+            if member.backlog().is_some() {
                 record.backlog = member.backlog();
                 record.changes = self.state.changes;
             }
@@ -364,8 +347,8 @@ impl Folder {
         }
     }
 
-    /// A member has stopped syncing. `why`: its reason; none if it gave none.
-    pub fn parted(&mut self, peer: &NodeId, why: Option<Absence>, turn: &mut Turn) {
+    /// A member has stopped syncing.
+    pub fn parted(&mut self, peer: &NodeId, why: Absence, turn: &mut Turn) {
         if self.members.contains_key(peer) {
             self.record_members(turn);
         }
@@ -374,11 +357,11 @@ impl Folder {
         }
         if let Some(record) = self.state.members.get_mut(peer) {
             let before = *record;
-            record.left |= why == Some(Absence::Left);
+            record.left |= why == Absence::Left;
             record.presence = match why {
-                Some(Absence::Paused) => Presence::Paused,
-                Some(Absence::Stopped) => Presence::Stopped,
-                _ => Presence::Offline,
+                Absence::Paused => Presence::Paused,
+                Absence::Stopped => Presence::Stopped,
+                Absence::Left | Absence::Unshared => Presence::Offline,
             };
             if *record != before {
                 self.state_changed(turn.now);
@@ -388,7 +371,7 @@ impl Folder {
             return;
         }
         self.end_conversation(&Holder::Member(*peer), turn);
-        if why.is_none() {
+        if why == Absence::Unshared {
             self.contacts.join_at = self.contacts.join_at.min(turn.now + REJOIN_AFTER);
         }
     }
@@ -422,7 +405,7 @@ impl Folder {
     pub(super) fn part_from_all(&mut self, why: Absence, turn: &mut Turn) {
         self.record_members(turn);
         let apart = self.state.members.iter().filter(|(id, _)| !self.members.contains_key(id));
-        for (id, _) in apart.filter(|(_, record)| !record.left && !record.legacy) {
+        for (id, _) in apart.filter(|(_, record)| !record.left) {
             turn.farewells.add(self.id, *id, why, turn.now);
         }
         for peer in std::mem::take(&mut self.members).into_keys() {
@@ -440,12 +423,8 @@ impl Folder {
         }
     }
 
-    fn say_gone(&self, peer: NodeId, why: Absence, turn: &mut Turn) {
-        let folder = self.id;
-        let modern = turn.peers.get(&peer).is_some_and(|peer| peer.history);
-        let frame =
-            if modern { FolderFrame::Gone { folder, why } } else { FolderFrame::Leave { folder } };
-        turn.out.push(Effect::Send { peer, frame });
+    pub(super) fn say_gone(&self, peer: NodeId, why: Absence, turn: &mut Turn) {
+        turn.out.push(Effect::Send { peer, frame: FolderFrame::Gone { folder: self.id, why } });
     }
 
     /// How much the folder needs the link to a peer; none if it has nothing to do with the peer.

@@ -91,7 +91,6 @@ use super::holder::Holder;
 use super::index::{FolderPath, Index, Row, Seen};
 use super::key::{FolderId, FolderKey};
 use super::member::Member;
-use super::peer::Peers;
 use super::problem::FolderProblem;
 use super::requests::Requests;
 use super::restore::FolderRefusal;
@@ -100,6 +99,7 @@ use super::schedule::Schedule;
 use super::state::FolderState;
 use super::status::StopReason;
 use super::version::{Author, Version};
+use crate::Peers;
 
 /// Maximum number of paths of a folder, deleted ones included.
 pub const PATHS_MAX: usize = 1 << 22;
@@ -441,12 +441,8 @@ impl Folder {
                 let was_listed = contact.errors.remove(path).is_some();
                 contact.failing = contact.failing.saturating_sub(usize::from(was_listed));
             }
-            // A member of version 0.2.0 does not open links for its changes.
-            if but
-                .iter()
-                .filter_map(|id| self.members.get(&id.member()?))
-                .any(|member| member.modern)
-            {
+            // A member delivers its changes to the others itself.
+            if but.iter().filter_map(|one| one.member()).any(|id| self.members.contains_key(&id)) {
                 self.contacts.news.other = true;
             } else {
                 self.contacts.news.own = true;

@@ -92,14 +92,9 @@ impl Folder {
             self.inclusions.note_declined(path, entry);
         }
         self.log(path, cause, turn);
-        // Older versions send git's local files, of which nobody needs a copy.
+        // A replica's log may list git's local files, of which nobody needs a copy.
         self.puller.declines |=
             why == Untaken::Ignored && entry.kind.has_content() && !git::is_local(path);
-        if let Some(member) = peer.member().and_then(|id| self.members.get_mut(&id))
-            && !member.makes_statements
-        {
-            member.packed.note(path, entry, &self.index);
-        }
         self.note_untaken(peer, path, entry.kind.has_content().then_some(why));
         if may_rename {
             self.exclusions.note_ignored(path, entry, &view!(self));
@@ -755,11 +750,11 @@ impl Folder {
     }
 
     /// A member has no entry with the requested content any more, for example because it now
-    /// ignores the path. It offers the entry again if that changes. Older versions give the same
-    /// answer for a file that is only being changed.
+    /// ignores the path. It offers the entry again if that changes.
     pub fn withdrawn(&mut self, request: &ContentPart, peer: &NodeId, turn: &mut Turn) {
-        let modern = self.members.get(peer).is_some_and(|member| member.modern);
-        if modern && self.puller.fetching(&request.path, request.content).is_some() {
+        if self.members.contains_key(peer)
+            && self.puller.fetching(&request.path, request.content).is_some()
+        {
             self.withdraw(&request.path, &Holder::Member(*peer), turn);
         }
     }

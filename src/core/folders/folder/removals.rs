@@ -140,8 +140,7 @@ impl Removals {
 
     /// The same for one removed node.
     pub fn tell(&self, folder: FolderId, peer: NodeId, node: NodeId, turn: &mut Turn) {
-        if turn.peers.get(&peer).is_some_and(|peer| peer.removals)
-            && let Some(RemovalRecord { at_ms, accepted, .. }) = self.records.get(&node).cloned()
+        if let Some(RemovalRecord { at_ms, accepted, .. }) = self.records.get(&node).cloned()
             && self.removed(&node, at_ms).is_some()
         {
             turn.out.push(Effect::Send {

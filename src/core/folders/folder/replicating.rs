@@ -29,7 +29,6 @@ impl Folder {
         match action {
             Action::Save => self.state_changed(turn.now),
             Action::Connected => {
-                turn.requests.allow_bundles(replica, false);
                 self.state_changed(turn.now);
                 self.puller.wants.offer_reverts(replica);
             }

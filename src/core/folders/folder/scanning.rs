@@ -238,7 +238,7 @@ impl Folder {
     }
 
     /// Ends the entry of a database's log or journal. Its author publishes a deletion, so that
-    /// older versions drop their copies. Any other node must not: the author may still be writing
+    /// backups drop their copies. Any other node must not: the author may still be writing
     /// to it.
     fn retire_companion(&mut self, path: &FolderPath, turn: &mut Turn) {
         let row = self.index.get(path).filter(|_| !self.puller.wants.is_applying(path));

@@ -86,11 +86,6 @@ impl Status<'_> {
                 .map(ToString::to_string)
                 .collect(),
             stranded: self.folder.alerts.repositories.stranded(&self.view),
-            packed_elsewhere: Vec::from_iter(self.folder.members.iter().flat_map(
-                |(id, member)| {
-                    member.packed.repositories(self.view.index).map(|git| (*id, git.to_owned()))
-                },
-            )),
             troubles: troubles.map(|(path, why)| (path.to_string(), why.to_owned())).collect(),
             busy: self
                 .view
@@ -205,8 +200,6 @@ impl Status<'_> {
             differing: progress.differing.into(),
             partial: progress.partial
                 || member.is_none() && record.is_some_and(|record| record.partial),
-            legacy: member
-                .map_or(record.is_some_and(|record| record.legacy), |member| !member.modern),
             is_awaited: member.is_some_and(|member| member.is_flush_awaited(now)),
             ..MemberStatus::unknown(id)
         }

@@ -280,7 +280,15 @@ impl<'a> FolderView<'a> {
 
     /// Whether frames about the folder may pass between this node and another one now.
     pub fn talks_to(&self, id: &NodeId) -> bool {
-        !self.is_excluded(id) && !self.access.is_held(id)
+        !self.is_excluded(id) && !self.access.is_held(id) && !self.distrusts(id)
+    }
+
+    /// Whether a node is an encrypted replica, which neither the user nor a writer has let into this
+    /// folder. The ticket alone does not let it in, because it may have made the ticket itself.
+    pub fn distrusts(&self, id: &NodeId) -> bool {
+        self.access.is_replica(id)
+            && !self.knows(id)
+            && !self.state.named.plain_replicas.contains(id)
     }
 
     /// The members that may change the folder, linked or not.

@@ -30,7 +30,7 @@ impl Pair {
     fn new(files: usize) -> Pair {
         let mut pair = Pair {
             index: Index::default(),
-            member: Member::new(true, false, Time(0)),
+            member: Member::new(false, Time(0)),
             changes: 0,
             received: Vec::new(),
             report: Progress { compared: true, ..Progress::default() },
@@ -78,7 +78,7 @@ impl Pair {
                     self.report.wanted += if self.lacks { entries.len() as u32 } else { 0 };
                     self.member.taken(*number);
                 }
-                Effect::Send { frame: FolderFrame::Status { status, .. }, .. }
+                Effect::Send { frame: FolderFrame::Report { status, .. }, .. }
                     if status.probe != self.report.echo =>
                 {
                     self.report.echo = status.probe;
@@ -161,16 +161,6 @@ fn entries_that_fail_or_that_the_member_has_already_block_no_others() {
     pair.digest();
     pair.run();
     assert_eq!((pair.received.len(), pair.member.backlog()), (files, Some(0)));
-}
-
-#[test]
-#[ignore = "full: slow"]
-fn a_member_that_never_reports_gets_everything() {
-    let mut pair = Pair::new(2 * PENDING_MAX);
-    pair.member = Member::new(false, false, Time(0));
-    pair.digest();
-    pair.run();
-    assert_eq!(pair.received.len(), 2 * PENDING_MAX);
 }
 
 #[test]

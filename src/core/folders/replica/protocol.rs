@@ -125,7 +125,7 @@ pub enum ReplicaRequest {
     Append(Box<LogRecord>),
     /// Checks the checksums of the first pack at or after this position.
     Scrub(u64),
-    /// Puts a lost record back. Answered by `Stored`; version 0.4 refuses it as invalid.
+    /// Puts a lost record back. Answered by `Stored`.
     Refill(Box<DatedRecord>),
 }
 

@@ -65,8 +65,6 @@ pub struct ReplicaStatus {
 pub enum ReplicaTrouble {
     /// It cannot be read or written.
     Failing(ReplicaError),
-    /// It runs a version without replicas.
-    OlderVersion,
     /// This many files cannot be read for their upload; the first ones are named.
     Unreadable(usize, Vec<String>),
     /// This many changes wait for the user; the first ones are named.
@@ -98,7 +96,6 @@ impl fmt::Display for ReplicaTrouble {
             ReplicaTrouble::Failing(error) => error.fmt(f),
             ReplicaTrouble::Lost(count, paths) => write!(f, "it has lost the latest version of {}, which other members may have: {}", quantity(*count as u64, "file"), some_of(*count, paths)),
             ReplicaTrouble::Removed => f.write_str("it was removed, replaced or dropped with its admin, so the folder has no replica until it is shared with --encrypted again"),
-            ReplicaTrouble::OlderVersion => f.write_str("it runs an older version, and gets nothing until it is upgraded"),
             ReplicaTrouble::Unreadable(count, paths) => write!(f, "it lacks {} that cannot be read here: {}", quantity(*count as u64, "file"), some_of(*count, paths)),
             ReplicaTrouble::Unvouched(count, paths) => write!(
                 f, "it has {} of a removed or restricted device, not applied here: {}", quantity(*count as u64, "change"), some_of(*count, paths)),

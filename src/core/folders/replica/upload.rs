@@ -110,7 +110,7 @@ impl Upload<'_> {
             upload.send(bundle)?;
         }
         if upload.results.contains(&Err(Skipped::NoRoom)) {
-            // An empty request tells the replica that it is full. Older versions ignore it.
+            // An empty request tells the replica that it is full.
             upload.replica.send(ReplicaRequest::Put(List::default()))?;
             upload.unanswered += 1;
         }

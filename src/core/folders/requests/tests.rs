@@ -16,19 +16,12 @@ fn piece(path: &str, bytes: u64) -> ContentPart {
     ContentPart { folder: FOLDER, path: path.into(), content, part: Part::Piece(0) }
 }
 
-fn with_bundles() -> Requests {
-    let mut requests = Requests::new(0);
-    requests.allow_bundles(PEER, true);
-    requests
-}
-
 /// The number of each request in these effects, and the number of its parts.
 fn asked(out: &mut Vec<Effect>) -> Vec<(u64, usize)> {
     let of = |effect| match effect {
-        Effect::Ask { request, frame: FolderFrame::AskMany { parts, .. }, .. } => {
+        Effect::Ask { request, frame: FolderFrame::Ask { parts, .. }, .. } => {
             (request, parts.len())
         }
-        Effect::Ask { request, .. } => (request, 1),
         other => panic!("{other:?}"),
     };
     out.drain(..).map(of).collect()
@@ -63,7 +56,7 @@ fn a_hung_peer_leaves_room_for_others_and_loses_its_requests() {
     assert!(!requests.is_full(FOLDER, START, Bundled));
     let deadline = requests.next_wake(START).expect("a deadline");
     assert!(requests.take_overdue(Time(deadline.0 - 1), &mut out).is_empty());
-    assert_eq!(requests.take_overdue(deadline, &mut out).len(), 8);
+    assert_eq!(requests.take_overdue(deadline, &mut out).len(), 2);
     assert!(!requests.are_open());
     assert_eq!(requests.least_busy(&[hung, good], deadline, Bundled), Some(good));
     let alone = requests.least_busy(&[hung], deadline, Bundled);
@@ -75,7 +68,7 @@ fn a_hung_peer_leaves_room_for_others_and_loses_its_requests() {
 
 #[test]
 fn small_files_share_a_request_only_while_the_peer_is_busy() {
-    let (mut requests, mut out) = (with_bundles(), Vec::new());
+    let (mut requests, mut out) = (Requests::new(0), Vec::new());
     for name in ["a", "b", "c"] {
         requests.add(START, PEER, piece(name, 100), Bundled, &mut out);
         requests.flush(START, &mut out);
@@ -89,13 +82,13 @@ fn small_files_share_a_request_only_while_the_peer_is_busy() {
 #[test]
 fn a_bundle_has_one_folder_and_fits_into_a_frame() {
     for path in ["p".repeat(PATHS_BYTES_MAX / PARTS_MAX), "p".repeat(4_000)] {
-        let (mut requests, mut out) = (with_bundles(), Vec::new());
+        let (mut requests, mut out) = (Requests::new(0), Vec::new());
         let part = ContentPart { part: Part::Slices(0, Slices([1 << 63; 2])), ..piece(&path, 128) };
         (0..=PARTS_MAX).for_each(|_| requests.add(START, PEER, part.clone(), Bundled, &mut out));
         let Some(Effect::Ask { frame, .. }) = out.pop() else { panic!("no request") };
         assert!(postcard::to_stdvec(&frame).unwrap().len() <= PAYLOAD_BYTES_MAX);
     }
-    let (mut requests, mut out) = (with_bundles(), Vec::new());
+    let (mut requests, mut out) = (Requests::new(0), Vec::new());
     for folder in [FOLDER, FolderId([1; 16])] {
         requests.add(START, PEER, ContentPart { folder, ..piece("a", 1) }, Bundled, &mut out);
     }
@@ -103,19 +96,19 @@ fn a_bundle_has_one_folder_and_fits_into_a_frame() {
 }
 
 #[test]
-fn an_older_peer_is_asked_for_whole_pieces_one_by_one() {
-    let (mut requests, mut out) = (Requests::new(0), Vec::new());
+fn a_replica_is_asked_for_whole_pieces() {
+    let mut requests = Requests::new(0);
     let part = ContentPart { part: Part::Chunks(0), ..piece("a", 100_000) };
-    requests.add(START, PEER, part, Bundled, &mut out);
-    let [Effect::Ask { frame: FolderFrame::Ask { part, .. }, bytes, .. }] = out[..] else {
-        panic!("{out:?}")
+    requests.add(START, Holder::Replica(NodeId([1; 32])), part, Urgent, &mut Vec::new());
+    let [ReplicaCall::Fetch { parts, .. }] = &requests.take_replica_calls()[..] else {
+        panic!("no fetch")
     };
-    assert_eq!((part, bytes), (Part::Piece(0), 100_000));
+    assert!(matches!(parts[..], [(_, _, Part::Piece(0))]));
 }
 
 #[test]
 fn an_abandoned_file_leaves_the_rest_of_its_bundle_in_place() {
-    let (mut requests, mut out) = (with_bundles(), Vec::new());
+    let (mut requests, mut out) = (Requests::new(0), Vec::new());
     for name in ["a", "b", "c"] {
         requests.add(START, PEER, piece(name, 100), Bundled, &mut out);
     }
@@ -130,7 +123,7 @@ fn an_abandoned_file_leaves_the_rest_of_its_bundle_in_place() {
 
 #[test]
 fn a_full_window_has_room_for_urgent_parts() {
-    let (mut requests, mut out) = (with_bundles(), Vec::new());
+    let (mut requests, mut out) = (Requests::new(0), Vec::new());
     while requests.least_busy(&[PEER], START, Bundled).is_some() {
         requests.add(START, PEER, piece("film", 1 << 30), Bundled, &mut out);
     }

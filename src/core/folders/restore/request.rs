@@ -56,7 +56,7 @@ pub struct Versions {
     pub versions: Vec<FileVersion>,
     /// Whether there are more.
     pub more: bool,
-    /// Members whose history is missing here, because they are offline, too old or did not answer.
+    /// Members whose history is missing here, because they are offline or did not answer.
     pub unasked: Vec<NodeId>,
     /// For a file, its states on this node and on the members that may change the folder.
     pub timelines: Timelines,

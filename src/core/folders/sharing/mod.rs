@@ -20,7 +20,6 @@ use std::time::Duration;
 
 use kith_base::backoff;
 use kith_mesh::access::{Access, FolderRole};
-use kith_mesh::record::SHARING;
 use kith_mesh::seeded_rng::SeededRng;
 use kith_mesh::view::View;
 use kith_mesh::{NodeId, Time};
@@ -37,7 +36,7 @@ use super::folder::{Folder, own_role};
 use super::frame::FolderFrame;
 use super::key::FolderId;
 use super::link_budget::Need;
-use super::peer::Peers;
+use crate::Peers;
 
 /// How long an answer is awaited. The wait doubles with each attempt.
 const ANSWER_TAKES: Duration = Duration::from_secs(2);
@@ -80,9 +79,6 @@ pub enum ShareError {
     /// The node is removed, banned or not a member.
     #[error("that device is removed, banned or not a member of this network")]
     NotPermitted,
-    /// The node cannot receive offers.
-    #[error("that device runs an older version that cannot receive offers")]
-    OlderVersion,
     /// This node cannot pass on what it lacks.
     #[error("this device has read-only access, so it can share the folder only with --read-only")]
     ReadOnlyHere,
@@ -97,15 +93,17 @@ pub enum ShareError {
         "that device is or was an encrypted replica of this folder, or has replaced one, so it never gets the plain folder"
     )]
     Replica,
-    /// The node does not know replicas.
-    #[error("that device runs an older version that cannot be a replica")]
-    NoReplicas,
+    /// The user has not said that the folder's sender may read it.
+    #[error(
+        "it comes from an encrypted replica of another folder, which could read this one; add --plain if it may"
+    )]
+    FromReplica,
     /// The node could read the folder anyway.
     #[error(
         "that device has had this folder's key, or was offered it, so encryption would not keep it out"
     )]
     HadKey,
-    /// Only a member list keeps older versions from sharing with a replica.
+    /// Only a member list keeps other devices from sharing with a replica.
     #[error("an encrypted replica needs a member list")]
     ReplicaNeedsMemberList,
     /// There is nothing to withdraw.
@@ -135,9 +133,7 @@ impl Surroundings<'_> {
 
     /// Whether frames about offers may pass now.
     fn talks_to(&self, node: &NodeId) -> bool {
-        self.peers.get(node).is_some_and(|peer| peer.sharing)
-            && self.access.permits(node)
-            && !self.access.is_held(node)
+        self.peers.contains(node) && self.access.permits(node) && !self.access.is_held(node)
     }
 }
 
@@ -214,7 +210,7 @@ impl Sharing {
     }
 
     pub fn access_changed(&mut self, peers: &Peers) {
-        self.refresh.extend(peers.keys());
+        self.refresh.extend(peers.iter());
         self.awaited.clear();
         self.stale = true;
     }
@@ -274,7 +270,7 @@ impl Sharing {
 
     /// Saves what has changed, and sends what is due once it is saved.
     pub fn settle(&mut self, around: &Surroundings, rng: &mut SeededRng, out: &mut Vec<Effect>) {
-        self.refresh.retain(|node| around.peers.contains_key(node));
+        self.refresh.retain(|node| around.peers.contains(node));
         self.sizes.settle(&self.book, around, out);
         self.paused_until.take_if(|until| *until <= around.now);
         if self.loaded != Some(Ok(())) || self.saving.is_some() || self.paused_until.is_some() {
@@ -308,7 +304,7 @@ impl Sharing {
         let mut due = std::mem::take(&mut self.refresh);
         let overdue = self.awaited.iter().filter(|(_, attempts)| attempts.due() <= around.now);
         due.extend(overdue.map(|(node, _)| *node));
-        for peer in due.into_iter().filter(|node| around.peers.contains_key(node)) {
+        for peer in due.into_iter().filter(|node| around.peers.contains(node)) {
             if around.talks_to(&peer) {
                 let frames = self.offers_for(peer, around).chain(self.decisions_for(peer));
                 out.extend(frames.map(|frame| Effect::Send { peer, frame }));
@@ -323,10 +319,7 @@ impl Sharing {
     /// The reachable nodes that must be contacted now.
     pub fn demands(&self, graph: &View, now: Time) -> impl Iterator<Item = NodeId> {
         let due = self.awaited.iter().filter(move |(_, attempts)| attempts.due() <= now);
-        due.map(|(node, _)| *node).filter(|node| {
-            Sighting::of(graph, node).is_some()
-                && graph.node(node).is_some_and(|node| node.card.speaks(SHARING))
-        })
+        due.map(|(node, _)| *node).filter(|node| Sighting::of(graph, node).is_some())
     }
 
     /// How much the offers need the link to a peer; none if no answer of the peer is awaited.

@@ -4,8 +4,6 @@
 
 use kith_mesh::NodeId;
 use kith_mesh::access::FolderRole;
-use kith_mesh::record::{REPLICAS, SHARING};
-use kith_mesh::view::View;
 
 use super::sender::grants_writing;
 use super::{ShareError, ShareState};
@@ -46,11 +44,6 @@ pub struct SharePlan {
     pub is_distrusted: bool,
 }
 
-/// Whether a node understands offers. One whose version is unknown is assumed to.
-pub(super) fn takes_offers(graph: &View, node: &NodeId) -> bool {
-    graph.node(node).is_none_or(|node| node.card.speaks(SHARING))
-}
-
 impl Folders {
     /// Checks a request to share or unshare a folder, and says what it takes. Changes nothing.
     pub fn plan_sharing(
@@ -80,9 +73,6 @@ impl Folders {
             if !self.access.permits(node) {
                 return Err(ShareError::NotPermitted);
             }
-            if !joined && !takes_offers(&self.graph, node) {
-                return Err(ShareError::OlderVersion);
-            }
         }
         let listed = self.access.roster.is_some();
         let replica =
@@ -97,11 +87,6 @@ impl Folders {
                 if !is_replica && (share.is_some() || folder.view().knows(node)) =>
             {
                 return Err(ShareError::HadKey);
-            }
-            FolderGrant::Encrypted
-                if self.graph.node(node).is_some_and(|node| !node.card.speaks(REPLICAS)) =>
-            {
-                return Err(ShareError::NoReplicas);
             }
             FolderGrant::Encrypted => None,
             FolderGrant::Read | FolderGrant::Write if replica.is_some() => {

@@ -23,6 +23,8 @@ pub struct OfferRow {
     pub offer: Offer,
     /// Whether this node has the folder with the `Read` key, and the offer has the `Write` key.
     pub upgrade: bool,
+    /// Whether accepting it would let an encrypted replica read a new folder.
+    pub from_replica: bool,
     /// The size of the folder, if the sender has told it since this node has started.
     pub size: Option<FolderSize>,
 }
@@ -48,8 +50,10 @@ impl Folders {
             let better = best.is_none_or(|key| offer.key.writes() && !key.writes());
             if better && *reply == OfferReply::Pending {
                 let size = self.sharing.sizes.heard.get(&(*from, *id)).copied();
+                let upgrade = here.is_some();
+                let from_replica = !upgrade && self.is_replica(from);
                 let row =
-                    OfferRow { from: *from, offer: offer.clone(), upgrade: here.is_some(), size };
+                    OfferRow { from: *from, offer: offer.clone(), upgrade, from_replica, size };
                 rows.insert(*id, row);
             }
         }

@@ -5,7 +5,6 @@ use kith_mesh::NodeId;
 use kith_mesh::access::FolderRole;
 use kith_mesh::seeded_rng::SeededRng;
 
-use super::plan::takes_offers;
 use super::{
     FolderGrant, Offer, OfferReply, Share, ShareError, ShareState, Sharing, Surroundings, of_node,
 };
@@ -69,15 +68,21 @@ impl Sharing {
             return Err(ShareError::TooMany);
         }
         for node in nodes {
-            if !offers_key {
-                self.book.sent.entry((*node, folder)).and_modify(withdraw);
-            } else if takes_offers(around.graph, node) {
+            if offers_key {
                 self.book.sent.insert((*node, folder), new_share(grant == FolderGrant::Read, rng));
+            } else {
+                self.book.sent.entry((*node, folder)).and_modify(withdraw);
             }
             self.awaited.remove(node);
             self.refresh.insert(*node);
         }
         Ok(())
+    }
+
+    /// The saved offers that are open or accepted.
+    pub fn offered_keys(&self) -> impl Iterator<Item = (NodeId, FolderId)> {
+        let stands = |state: ShareState| state.is_open() || state == ShareState::Accepted;
+        self.saved.sent.iter().filter(move |(_, share)| stands(share.state)).map(|(key, _)| *key)
     }
 
     /// Forgets finished offers if there is no room for more. Returns whether there is room.
@@ -176,6 +181,9 @@ impl Sharing {
         folder: &Folder,
         around: &Surroundings,
     ) -> Option<bool> {
+        if around.access.is_replica(new) && !around.access.is_replica(old) {
+            return None;
+        }
         if *old == around.me {
             // No admin can take a folder from this node without its consent.
             let agrees = around.access.roster.as_ref()?.handovers.contains(&(*old, *new));

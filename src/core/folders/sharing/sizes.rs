@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use kith_mesh::record::BROWSING;
 use kith_mesh::{NodeId, Time};
 use serde::{Deserialize, Serialize};
 
@@ -49,9 +48,7 @@ impl Sizes {
         let paused_until = self.told_at.map(|at| at + TELL_EVERY).filter(|at| *at > around.now);
         self.due = None;
         for &(peer, id) in book.sent.keys().filter(|key| is_offered(key)) {
-            let listens = around.talks_to(&peer)
-                && around.allows(&peer, &id)
-                && around.graph.node(&peer).is_some_and(|node| node.card.speaks(BROWSING));
+            let listens = around.talks_to(&peer) && around.allows(&peer, &id);
             let Some(folder) = around.folders.get(&id).filter(|_| listens) else { continue };
             let totals = folder.index.totals();
             let size = FolderSize {

@@ -1,11 +1,11 @@
-//! Synced folders, as of 0.2.0 and 0.3.0: frames, index rows, digests and what is derived from the key.
+//! Synced folders: frames, index rows, digests and what is derived from the key.
 
 use kith_base::wire::bounded::Blob;
 use kith_core::wire::Frame;
 use kith_core::wire::compression::{CompressedChunk, CompressedFrame};
 use kith_folders::delta::Slices;
 use kith_folders::entry::{Content, Entry, Kind};
-use kith_folders::frame::{Absence, FolderFrame, Progress};
+use kith_folders::frame::{Absence, FolderFrame};
 use kith_folders::history::{Cursor, Fate, HistoryPage, HistoryRecord, ListedRecord};
 use kith_folders::index::{Index, Row, Seen, Stamp};
 use kith_folders::layout::Part;
@@ -39,21 +39,29 @@ fn entry(kind: Kind) -> Entry {
 fn folder_frames_keep_their_bytes() {
     let folder = FolderId([0xf0; 16]);
     let request = 1 << 63;
-    let join = |known, writer| FolderFrame::Join { folder, proof: [0x33; 32], known, writer };
+    let join = |known, writer| FolderFrame::Join {
+        folder: Some(folder),
+        proof: [0x33; 32],
+        known,
+        writer,
+    };
     let entries = |kind| FolderFrame::Entries {
         folder,
         number: 300,
         entries: list([(text("a/b"), entry(kind))]),
     };
-    let ask =
-        |part| FolderFrame::Ask { request, folder, path: text("a/b"), content: CONTENT, part };
+    let ask = |part| FolderFrame::Ask {
+        request,
+        folder,
+        parts: list([(text("a/b"), CONTENT, part)]),
+        urgent: true,
+    };
     check_frames(
         "folders",
         Frame::Folders,
         &[
             ("join-reader", join(true, None)),
             ("join-writer", join(false, Some([0x44; 32]))),
-            ("leave", FolderFrame::Leave { folder }),
             ("digest", FolderFrame::Digest { folder, buckets: list([0, 300, u64::MAX]) }),
             ("entries-deleted", entries(Kind::Deleted)),
             ("entries-directory", entries(Kind::Directory)),
@@ -79,7 +87,10 @@ fn bundles_deltas_and_compressed_frames_keep_their_bytes() {
         "folders-efficient",
         |frame| frame,
         &[
-            ("ask-many", Frame::Folders(FolderFrame::AskMany { request, folder, parts })),
+            (
+                "ask-many",
+                Frame::Folders(FolderFrame::Ask { request, folder, parts, urgent: false }),
+            ),
             ("chunk", Frame::Compressed(CompressedFrame::Chunk(chunk))),
             ("frame", Frame::Compressed(CompressedFrame::Folders { bytes: 300, data })),
         ],
@@ -87,19 +98,8 @@ fn bundles_deltas_and_compressed_frames_keep_their_bytes() {
 }
 
 #[test]
-fn progress_and_history_frames_keep_their_bytes() {
+fn history_frames_keep_their_bytes() {
     let folder = FolderId([0xf0; 16]);
-    let status = Progress {
-        probe: 300,
-        echo: u64::MAX,
-        compared: true,
-        rechecks: 2,
-        unsent: 3,
-        wanted: 400,
-        failing: 5,
-        differing: 6,
-        partial: true,
-    };
     let gone = |why| FolderFrame::Gone { folder, why };
     let ask = |cursor| FolderFrame::AskHistory { folder, query: 300, path: text("a"), cursor };
     let history = |page| FolderFrame::History { folder, query: 300, now_ms: NOW_MS, page };
@@ -125,10 +125,10 @@ fn progress_and_history_frames_keep_their_bytes() {
         "folders-history",
         Frame::Folders,
         &[
-            ("status", FolderFrame::Status { folder, status }),
             ("gone-left", gone(Absence::Left)),
             ("gone-paused", gone(Absence::Paused)),
             ("gone-stopped", gone(Absence::Stopped)),
+            ("gone-unshared", gone(Absence::Unshared)),
             ("ask-current", ask(Cursor::Current(text("a/b")))),
             ("ask-past", ask(Cursor::Past(text("a/b"), NOW_MS))),
             ("refused", history(None)),
@@ -157,7 +157,15 @@ fn blind_greetings_and_offers_keep_their_bytes() {
         "folders-sharing",
         Frame::Folders,
         &[
-            ("blind-join", FolderFrame::BlindJoin { proof: [1; 32], writer: Some([2; 32]) }),
+            (
+                "blind-join",
+                FolderFrame::Join {
+                    folder: None,
+                    proof: [1; 32],
+                    known: false,
+                    writer: Some([2; 32]),
+                },
+            ),
             ("offer", FolderFrame::Offer(Box::new(offer.clone()))),
             ("end", FolderFrame::EndOffer { folder, number: 300 }),
             ("pending", reply(OfferReply::Pending)),

@@ -28,7 +28,7 @@ use super::{Applier, Done, Failure, USES_MAX};
 use crate::paths;
 use crate::pieces::place::split;
 
-/// Only members of version 0.3.0 and older send such files.
+/// Indexes and backups from version 0.3.0 may still list such files.
 const COMPANION: &str = "it belongs to a database, and only the database itself is synced";
 
 impl Applier<'_> {

@@ -36,12 +36,11 @@ const ROWS: Table = TableDefinition::new("folders.rows.1");
 const CONTENTS: Table = TableDefinition::new("folders.contents.1");
 /// Key: the hash of a content with several pieces. Value: the hashes of these pieces. This is a cache.
 const LISTS: Table = TableDefinition::new("folders.lists.1");
-/// Key: the id of another node that may change the folder, or the id and [`READER`] for one that may not. Older versions
-/// skip the longer keys. The value is empty.
+/// Key: the id of another node that may change the folder, or the id and [`READER`] for one that may not. The value is
+/// empty.
 const MEMBERS: Table = TableDefinition::new("folders.members.1");
 const READER: &[u8] = b"r";
-/// Key: an [`Item`]. Version 0.2.0 does not know this table and sets the file aside. That is intended: it would publish
-/// held deletions, and delete excluded paths everywhere.
+/// Key: an [`Item`].
 const ITEMS: Table = TableDefinition::new("folders.items.1");
 /// Key: a path that is ignored, or whose folder was left. Value: its last entry.
 const PARKED: Table = TableDefinition::new("folders.parked.1");
@@ -115,6 +114,8 @@ pub(super) enum Item {
     WorkTrees = 26,
     /// [`FolderState::emptied`].
     Emptied = 27,
+    /// [`FolderState::named`], as JSON. Further state goes there, and needs no item of its own.
+    Named = 28,
     /// The rule files, the options for ignoring, and how to recognise private files.
     Privacy = 12,
 }
@@ -188,14 +189,21 @@ impl Tables {
         id: &FolderId,
         item: Item,
     ) -> Result<Option<T>, DbError> {
+        self.item_read_by(id, item, decode)
+    }
+
+    fn item_read_by<T>(
+        &self,
+        id: &FolderId,
+        item: Item,
+        read: impl Fn(&[u8]) -> Option<T>,
+    ) -> Result<Option<T>, DbError> {
         let unsaved = self.unsaved().items.get(&(*id, item)).cloned();
         let saved = || self.get(ITEMS, &key(id, &[item as u8]));
         let Some(bytes) = unsaved.map_or_else(saved, |bytes| Ok(Some(bytes)))? else {
             return Ok(None);
         };
-        decode(&bytes)
-            .map(Some)
-            .ok_or_else(|| DbError::Broken(self.path.clone().unwrap_or_default()))
+        read(&bytes).map(Some).ok_or_else(|| DbError::Broken(self.path.clone().unwrap_or_default()))
     }
 
     /// The state of the core for a folder.
@@ -205,8 +213,10 @@ impl Tables {
         let health = self.item(id, Item::Health)?.unwrap_or_default();
         let replicas = self.item(id, Item::Replicas)?.unwrap_or_default();
         let safety = self.item(id, Item::Safety)?.unwrap_or_default();
+        let named = self.item_read_by(id, Item::Named, |json| serde_json::from_slice(json).ok())?;
         Ok(FolderState {
             safety,
+            named: named.unwrap_or_default(),
             copies: self.item(id, Item::Copies)?.unwrap_or_default(),
             renames: self.item(id, Item::Renames)?.unwrap_or_default(),
             pending_renames: self.item(id, Item::PendingRenames)?.unwrap_or_default(),
@@ -384,6 +394,10 @@ impl Tables {
 
 /// Takes a key and a value. It is not generic, so that redb's iterator is compiled once.
 type RowVisitor<'a> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'a;
+
+pub(super) fn named_item(state: &FolderState) -> (Item, Vec<u8>) {
+    (Item::Named, serde_json::to_vec(&state.named).expect("its maps have text keys"))
+}
 
 fn item_change(id: &FolderId, item: Item, value: Option<Vec<u8>>) -> RowChange {
     RowChange { table: ITEMS, key: key(id, &[item as u8]), value }

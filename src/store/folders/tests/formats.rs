@@ -145,7 +145,52 @@ fn what_is_known_about_removed_nodes_is_saved_beside_a_state_that_older_versions
 }
 
 #[test]
-fn emptied_directories_are_saved_beside_a_state_that_older_versions_read() {
+fn named_state_is_saved_and_may_lack_fields_or_have_unknown_ones() {
+    use kith_folders::state::{FolderState, NamedState};
+
+    use crate::folders::tables::{Item, named_item};
+    let named = NamedState { plain_replicas: [kith_mesh::NodeId([7; 32])].into() };
+    let state = FolderState { named, ..FolderState::default() };
+    let json = format!(r#"{{"plain_replicas":[[{}]]}}"#, ["7"; 32].join(","));
+    assert_eq!(named_item(&state).1, json.as_bytes());
+    let bench = Bench::new();
+    bench.store.save(&bench.id, Vec::new(), Some(&state)).unwrap();
+    let bench = bench.restart();
+    assert_eq!(bench.store.recall(&bench.id).unwrap().state, state);
+    let tables = &bench.store.0.shared.tables;
+    tables.put_items(&bench.id, &[(Item::Named, br#"{"other":1}"#.to_vec())]).unwrap();
+    assert_eq!(tables.state(&bench.id).unwrap().named, NamedState::default());
+}
+
+#[test]
+fn the_root_rules_that_a_release_has_saved_in_a_code_page_stop_the_folder_and_stay_in_force() {
+    use std::collections::BTreeSet;
+
+    use kith_folders::anchors::Anchors;
+    use kith_folders::status::StopReason;
+
+    use crate::folders::tables::Item;
+    let text = b"Schl\xfcssel\n";
+    let bench = Bench::new();
+    let saved =
+        (Anchors::default(), BTreeSet::<String>::new(), Vec::<Vec<u8>>::new(), text.to_vec(), 0u64);
+    bench.store.0.shared.tables.put_item(&bench.id, Item::Guard, &saved).unwrap();
+    let root = bench.store.folders()[0].root();
+    std::fs::write(root.join(".kithignore"), text).unwrap();
+    let bench = bench.restart();
+    let inspect = |bench: &Bench| bench.store.0.sites.read()[&bench.id].inspect();
+    let why = "its line 1 is not UTF-8; save it as UTF-8";
+    assert_eq!(inspect(&bench).err(), Some(StopReason::Rules(why.into())));
+
+    // A rule file that goes missing publishes nothing, also after its text has moved to the other item.
+    std::fs::remove_file(root.join(".kithignore")).unwrap();
+    assert!(inspect(&bench).unwrap().1.filter.ignores("Schlüssel", false));
+    let bench = bench.restart();
+    assert!(inspect(&bench).unwrap().1.filter.ignores("Schlüssel", false));
+}
+
+#[test]
+fn emptied_directories_are_saved_beside_the_state() {
     use kith_folders::state::FolderState;
 
     use crate::database::encode;

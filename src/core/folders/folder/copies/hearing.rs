@@ -7,7 +7,6 @@ use crate::copies::{Intake, Note, SHORT_DIGEST, SLACK_MS, Statement, Summary};
 use crate::folder::replicas::{Confirmation, Replicas};
 use crate::folder::{FolderView, Turn};
 use crate::index::{Index, is_within};
-use crate::member::Member;
 
 /// A link that ends this long after its last frame may have been dead during a sleep.
 const LINK_QUIET_MAX_MS: u64 = 10 * 60_000;
@@ -18,17 +17,8 @@ const APPEND_TAKES_MS: u64 = 60_000;
 
 impl Copies {
     /// A member has sent the digest of its index.
-    pub fn compared(&mut self, id: NodeId, digest: u64, member: &Member, unix_ms: u64) {
-        let summary = &mut self.observation(id).summary;
-        summary.heard_ms = unix_ms;
-        if !member.makes_statements {
-            *summary = Summary {
-                digest: Some(digest & SHORT_DIGEST),
-                changed_ms: summary.changed_ms,
-                heard_ms: unix_ms,
-                ..Summary::default()
-            };
-        }
+    pub fn compared(&mut self, id: NodeId, unix_ms: u64) {
+        self.observation(id).summary.heard_ms = unix_ms;
     }
 
     /// A member has sent entries that no statement has announced.
@@ -43,26 +33,6 @@ impl Copies {
             one.delivered = None;
         } else if unix_ms.abs_diff(one.summary.heard_ms) < LINK_QUIET_MAX_MS {
             one.summary.heard_ms = unix_ms;
-        }
-    }
-
-    /// A member has reported without a statement. It then confirms either all files or none.
-    pub fn reported(&mut self, id: NodeId, member: &Member, index: &Index, unix_ms: u64) {
-        let Some(progress) = member.progress else { return };
-        let one = self.observation(id);
-        one.summary.heard_ms = unix_ms;
-        let is_partial = progress.partial || progress.differing > 0;
-        let was_partial = std::mem::replace(&mut one.is_incomplete, is_partial);
-        if member.has_delivered() {
-            one.delivered = Some(member.receipt.intake(one.dismissed));
-            self.memo.is_new &= progress.partial || progress.wanted > 0;
-        } else if progress.unsent > 0 {
-            one.reopen();
-        }
-        if is_partial && !was_partial {
-            self.memo.exposure.invalidate(id, unix_ms);
-        } else if !is_partial && progress.wanted == 0 {
-            self.memo.exposure.reported(id, &[], member.unconfirmed(), index, unix_ms);
         }
     }
 
@@ -232,7 +202,7 @@ impl Copies {
             return;
         }
         one.record = Some((replica, record.number, record.digest & SHORT_DIGEST));
-        // An older version never says that it has more to upload.
+        // The records of versions before 0.6 never say that more is to be uploaded.
         let has_met = folder.state.members.get(id).is_some_and(|one| one.last_contact_ms > 0);
         if record.is_finished() {
             one.copied_to.extend((known.mark > 0 || !has_met).then_some(replica));

@@ -261,10 +261,6 @@ impl Copies {
         let digest = Some(folder.index.digest() & SHORT_DIGEST);
         for (id, one) in &mut self.memo.observations {
             let member = folder.members.get(id);
-            if let Some(member) = member.filter(|member| !member.modern) {
-                one.delivered = Some(member.receipt.intake(one.dismissed));
-                self.memo.is_new = false;
-            }
             if one.summary.digest == digest {
                 one.intake = Intake::All;
                 one.delivered = None;

@@ -164,7 +164,6 @@ impl Replica {
             _ if !folder.writes() => {
                 self.refuse_commands("this device has read-only access to the folder", turn)
             }
-            _ if self.is_older => self.refuse_commands("it runs an older version", turn),
             _ if until <= turn.now => self.refuse_commands("it is offline", turn),
             _ if !self.is_ready() || self.is_reading() => {}
             _ if self.is_locked(folder) => self.fail_commands(&ReplicaError::Locked, turn),

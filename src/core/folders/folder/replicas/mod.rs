@@ -24,7 +24,6 @@ use std::time::Duration;
 
 use kith_base::backoff;
 use kith_mesh::access::{FolderRole, ReplicaKeys};
-use kith_mesh::record::REPLICAS;
 use kith_mesh::{NodeId, Time};
 
 use self::commands::Waiting;
@@ -320,7 +319,6 @@ pub(super) struct Replica {
     memo: ReplicaMemo,
     keyring: Arc<Keyring>,
     is_reachable: bool,
-    is_older: bool,
     is_linked: bool,
     /// Whether its log was read on the present link, so that it can be asked for content.
     is_source: bool,
@@ -352,7 +350,6 @@ impl Replica {
             memo,
             keyring: Arc::default(),
             is_reachable: false,
-            is_older: false,
             is_linked: false,
             is_source: false,
             is_stale: true,
@@ -432,7 +429,6 @@ impl Replica {
             self.is_stale = true;
             self.reading.at = turn.now;
         }
-        self.is_older = turn.graph.node(&self.id).is_some_and(|node| !node.card.speaks(REPLICAS));
         if folder.access.is_code_exposed(&folder.id.0, &self.id) {
             self.cancel(|purpose| matches!(purpose, Purpose::Upload { .. }), turn);
         }
@@ -451,8 +447,7 @@ impl Replica {
         if self.log.was_read {
             touched.iter_from("").for_each(|item| self.comparison.touch(&item.path()));
         }
-        let is_linked = turn.peers.get(&self.id).is_some_and(|peer| peer.replicas)
-            && !folder.access.is_held(&self.id);
+        let is_linked = turn.peers.contains(&self.id) && !folder.access.is_held(&self.id);
         if self.is_linked && !is_linked {
             self.disconnect(turn);
         }
@@ -571,6 +566,6 @@ impl Replica {
                     && (self.comparison.has_uploads() || !self.outgoing.ready.is_empty()));
         let is_due =
             self.is_stale || self.comparison.incoming() > 0 || !self.commands.is_empty() || uploads;
-        *folder.phase == Phase::Running && !self.is_older && self.reading.at <= now && is_due
+        *folder.phase == Phase::Running && self.reading.at <= now && is_due
     }
 }

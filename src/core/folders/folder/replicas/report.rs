@@ -100,7 +100,7 @@ impl Replicas {
 
 impl Replica {
     fn is_online(&self) -> bool {
-        (self.is_reachable || self.is_linked) && !self.is_older
+        self.is_reachable || self.is_linked
     }
 
     pub(super) fn name_of(&self, folder: &FolderView) -> String {
@@ -175,11 +175,7 @@ impl Replica {
         });
         let error = error.or(self.obstacle(folder));
         let error = error.or((!outgoing.unfitting.is_empty()).then_some(Denial::Full.into()));
-        let mut all = Vec::from_iter(
-            self.is_older
-                .then_some(ReplicaTrouble::OlderVersion)
-                .or(error.map(ReplicaTrouble::Failing)),
-        );
+        let mut all = Vec::from_iter(error.map(ReplicaTrouble::Failing));
         if !outgoing.unreadable.is_empty() && outgoing.skipped.failures > REPORTED_AFTER {
             all.push(ReplicaTrouble::Unreadable(
                 outgoing.unreadable.len(),

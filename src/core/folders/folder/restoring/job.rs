@@ -93,7 +93,7 @@ impl Job {
                 }
                 let greeting = turn
                     .peers
-                    .keys()
+                    .iter()
                     .any(|peer| folder.may_write(peer) && !folder.members.contains_key(peer));
                 let starting = greeting && folder.members.is_empty();
                 let is_behind = around.is_behind || around.replicas.are_awaited(folder);
@@ -231,7 +231,7 @@ impl Job {
                 }
             }
             for id in folder.member_ids() {
-                if folder.members.get(&id).is_some_and(|member| member.modern) {
+                if folder.members.contains_key(&id) {
                     queries.extend([ask(
                         folder.id,
                         &self.path,

@@ -3,7 +3,6 @@
 use super::*;
 use crate::folder::puller::rules::{self, Offer, Response, Start};
 use crate::folder::wants::Origin;
-use crate::git::unsynced::UnsyncedReferences;
 use crate::holder::Holder;
 use crate::member::Untaken;
 
@@ -108,24 +107,5 @@ fn the_packed_references_of_an_older_version_are_withdrawn_but_not_its_work_tree
             |new| new.is_tombstone() && new.entry.version > row(file(1)).entry.version
         ));
         assert_eq!(linked, None);
-    }
-}
-
-#[test]
-fn references_that_an_older_version_has_packed_are_reported_while_they_may_differ() {
-    let mut index = index_of(0);
-    index.set("a/.git/HEAD".into(), row(file(1)));
-    let (mut packed, path) = (UnsyncedReferences::default(), "a/.git/packed-refs".into());
-    for other in ["a/.git/FETCH_HEAD", "excluded/.git/packed-refs"] {
-        packed.note(&other.into(), &later(file(2)), &index);
-    }
-    index.set("a/.git/packed-refs".into(), row(file(1)));
-    for (entry, listed) in [
-        (row(file(1)).entry, None),
-        (later(file(2)), Some("a/.git")),
-        (later(Seen::deleted(0)), None),
-    ] {
-        packed.note(&path, &entry, &index);
-        assert_eq!(Vec::from_iter(packed.repositories(&index)), Vec::from_iter(listed));
     }
 }

@@ -4,7 +4,6 @@ use kith_mesh::access::{ReplicaKeys, Roster};
 
 use super::*;
 use crate::folder::replicas::Action;
-use crate::peer::Peer;
 use crate::replica::job::Task;
 use crate::replica::protocol::ReplicaError;
 use crate::replica::status::{Incident, ReplicaCommand, ReplicaTrouble};
@@ -31,7 +30,7 @@ fn listed() -> (Bench, Replicas) {
 
 /// Links the replica, and returns the number of the job that reads its log; none if none begins.
 fn read(bench: &mut Bench, replicas: &mut Replicas) -> Option<u64> {
-    bench.peers.insert(NAS, Peer { history: true, replicas: true, ..Peer::default() });
+    bench.peers.insert(NAS);
     bench.turn(|folder, turn| {
         let touched = replicas.take_touched();
         let replica = replicas.get_mut(&NAS).unwrap();

@@ -262,8 +262,7 @@ impl World {
         if let Some(member) =
             status.members.iter().find(|member| member.id == id_of(b) && !diverged && can_know)
         {
-            let legacy = self.machines[a].legacy || self.machines[b].legacy;
-            assert_eq!(member.backlog, (!legacy).then_some(0), "backlog of member {b} at {a}");
+            assert_eq!(member.backlog, Some(0), "backlog of member {b} at {a}");
         }
         !diverged
     }

@@ -118,7 +118,7 @@ fn the_laws_hold_on_links_that_are_opened_on_demand() {
         selections: 0,
     };
     for_each_seed(move |seed| {
-        storm.run(seed, Setup { relay: Some(16), legacy: seed & 12 == 0, ..some_members(seed) });
+        storm.run(seed, Setup { relay: Some(16), ..some_members(seed) });
     });
 }
 
@@ -168,7 +168,6 @@ fn the_laws_hold_when_everything_happens_at_once() {
         let setup = Setup {
             submounts: seed & 1 == 0,
             confirm_deletes: seed & 2 == 0,
-            legacy: seed & 12 == 0,
             ..some_members(seed)
         };
         storm.run(seed, setup);

@@ -225,17 +225,15 @@ fn they_hold_with_an_encrypted_replica() {
 }
 
 #[test]
-fn a_member_that_is_away_or_too_old_is_named_at_once_and_confirms_nothing() {
+fn a_member_that_is_away_is_named_at_once_and_confirms_nothing() {
     for_each_seed(|seed| {
-        let mut world = World::new(seed, Setup { members: 3, ..Setup::default() });
-        world.machines[2].legacy = true;
+        let mut world = World::new(seed, Setup { members: 2, ..Setup::default() });
         world.all().for_each(|i| world.boot(i));
         world.write(1, "d/a");
         world.run_for(REPAIRS);
         world.crash(1, 0);
         world.run_for(REPAIRS);
-        let silent =
-            [(id_of(1), Silence::Offline { keeps_all: true }), (id_of(2), Silence::Older)].into();
+        let silent = [(id_of(1), Silence::Offline { keeps_all: true })].into();
         let freed = world.exclude_and_free(0, "d");
         let listed = world.browse(0, Request::List(ListQuery::default()));
         let Ok(BrowseOutcome::Freed(report)) = &world.outcomes[&freed] else { panic!("no report") };

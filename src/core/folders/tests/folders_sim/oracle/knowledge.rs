@@ -178,7 +178,7 @@ impl World {
         let Some(mind) = self.mind(from) else { return Told::default() };
         let on = Device::Member(from);
         match frame {
-            FolderFrame::Status { .. } | FolderFrame::Report { .. } => {
+            FolderFrame::Report { .. } => {
                 let gone = mind.had.iter().filter(|file| !self.is_on(on, file)).cloned().collect();
                 Told { facts: mind.facts.clone(), sender: Some((mind.selections.len() - 1, gone)) }
             }

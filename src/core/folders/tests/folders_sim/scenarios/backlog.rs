@@ -1,4 +1,4 @@
-//! A member that is sent more entries than it can apply, as older versions do.
+//! A member that is sent more entries than it can apply.
 
 use kith_base::wire::bounded::{List, Text};
 use kith_folders::entry::{Entry, Kind};
@@ -37,19 +37,9 @@ impl Receiver {
         })));
         let (folder, peer) = (KEY.id(), id_of(1));
         this.tell(Event::Scanned { folder, scan: 1, report: Ok(ScanReport::default()) });
-        this.tell(Event::LinkUp {
-            peer,
-            speaks: true,
-            history: false,
-            sharing: false,
-            deltas: false,
-            removals: false,
-            copies: false,
-            replicas: false,
-            relayed: false,
-        });
+        this.tell(Event::LinkUp { peer, relayed: false });
         let (proof, writer) = (KEY.proof(&peer, &id_of(0)), KEY.writer_proof(&peer, &id_of(0)));
-        let frame = FolderFrame::Join { folder, proof, known: true, writer };
+        let frame = FolderFrame::Join { folder: Some(folder), proof, known: true, writer };
         this.tell(Event::FromPeer { peer, frame });
         this.out.clear();
         this
@@ -70,11 +60,13 @@ impl Receiver {
         }
     }
 
-    fn digests(&self) -> usize {
-        let is_digest = |effect: &&Effect| {
-            matches!(effect, Effect::Send { frame: FolderFrame::Digest { .. }, .. })
-        };
-        self.out.iter().filter(is_digest).count()
+    /// How often the member was told to send its entries again.
+    fn rechecks(&self) -> u32 {
+        let counts = self.out.iter().filter_map(|effect| match effect {
+            Effect::Send { frame: FolderFrame::Report { status, .. }, .. } => Some(status.rechecks),
+            _ => None,
+        });
+        counts.max().unwrap_or(0)
     }
 
     fn wanted(&self) -> usize {
@@ -92,10 +84,10 @@ fn entries_beyond_the_limit_of_wants_are_requested_again_and_a_fresh_change_is_t
     receiver.offer(&paths, Kind::Deleted);
     assert_eq!(receiver.wanted(), WANTS_MAX);
     receiver.offer(&["fresh".into()], Kind::Deleted);
-    assert_eq!((receiver.wanted(), receiver.digests()), (WANTS_MAX + 1, 0));
+    assert_eq!((receiver.wanted(), receiver.rechecks()), (WANTS_MAX + 1, 0));
     let (folder, path) = (KEY.id(), RULES_FILE.into());
     receiver.tell(Event::Applied { folder, path, stamp: Some(Stamp(2)), kept: None });
-    assert_eq!((receiver.wanted(), receiver.digests()), (0, 1));
+    assert_eq!((receiver.wanted(), receiver.rechecks()), (0, 1));
     receiver.offer(&paths[WANTS_MAX - 1..], Kind::Deleted);
     assert_eq!(receiver.core.index(&folder).map(Index::len), Some(paths.len() + 2));
 }

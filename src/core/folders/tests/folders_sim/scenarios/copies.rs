@@ -60,26 +60,23 @@ fn an_interrupted_download_is_remembered_across_a_crash_and_passed_on() {
 }
 
 #[test]
-fn the_rest_may_come_from_another_member_also_if_the_sender_is_older() {
-    for is_older in [false, true] {
-        let mut world = World::new(1, members(3));
-        world.machines[LAPTOP].is_older = is_older;
-        world.all().for_each(|i| world.boot(i));
-        world.wait();
-        world.machines[DESK].is_full = true;
-        world.write_bulk(LAPTOP);
-        world.wait();
-        world.crash(LAPTOP, 0);
-        world.write(NAS, "later");
-        world.machines[DESK].is_full = false;
-        world.restart(DESK);
-        world.wait();
-        assert_eq!(world.row(DESK).pending(&[id_of(NAS)]), []);
-        assert_eq!(
-            (world.row(DESK).activity(), world.row(DESK).copies()),
-            (FolderActivity::UpToDate, 2)
-        );
-    }
+fn the_rest_may_come_from_another_member() {
+    let mut world = World::new(1, members(3));
+    world.all().for_each(|i| world.boot(i));
+    world.wait();
+    world.machines[DESK].is_full = true;
+    world.write_bulk(LAPTOP);
+    world.wait();
+    world.crash(LAPTOP, 0);
+    world.write(NAS, "later");
+    world.machines[DESK].is_full = false;
+    world.restart(DESK);
+    world.wait();
+    assert_eq!(world.row(DESK).pending(&[id_of(NAS)]), []);
+    assert_eq!(
+        (world.row(DESK).activity(), world.row(DESK).copies()),
+        (FolderActivity::UpToDate, 2)
+    );
 }
 
 #[test]
@@ -167,23 +164,6 @@ fn a_partial_device_confirms_a_backup_only_on_the_word_of_one_with_the_files() {
     let backup = world.row(LAPTOP).safety.backups[0];
     assert!(backup.confirmed_ms.unwrap().abs_diff(vouched_ms) < 60_000, "it has the word's age");
     assert!(backup.since_ms.abs_diff(world.unix_ms(LAPTOP)) < 60_000, "it is not overdue");
-}
-
-#[test]
-fn beside_an_older_member_the_backup_of_its_files_is_unknown() {
-    let mut world = World::new(1, members(2));
-    world.machines[DESK].is_older = true;
-    world.machines[LAPTOP].store.db.selection.on_demand = true;
-    world.write(DESK, "photo");
-    world.all().for_each(|i| world.boot(i));
-    world.wait();
-    assert_eq!(world.row(LAPTOP).pending(&[]), []);
-    world.crash(DESK, 0);
-    world.add_replica();
-    world.meet_others(world.now, LAPTOP);
-    world.wait();
-    let copy = world.row(LAPTOP).copy_on(&world.replica_status(LAPTOP, 0).unwrap());
-    assert_eq!(copy, Completeness::Unknown(Reason::Unvouched(replica_id(0), id_of(DESK))));
 }
 
 #[test]
@@ -434,21 +414,4 @@ fn a_report_does_not_name_each_file_of_a_missing_directory() {
         assert_eq!([LAPTOP, DESK].map(|i| world.row(i).copies()), [2, 2]);
     }
     assert!((1..=3).contains(&most), "{most} gaps");
-}
-
-#[test]
-fn entries_that_an_older_member_repeats_to_another_leave_no_doubt_here() {
-    let mut world = World::new(1, members(3));
-    world.machines[NAS].is_older = true;
-    world.all().for_each(|i| world.boot(i));
-    world.wait();
-    world.write_bulk(LAPTOP);
-    world.write(LAPTOP, "a");
-    world.wait();
-    world.exclude(DESK, "bulk");
-    world.run_for(10 * SECOND);
-    world.free(DESK, "a");
-    world.run_for(10 * SECOND);
-    let row = world.row(LAPTOP);
-    assert_eq!((row.pending(&[]), row.copies(), world.row(DESK).copies()), (vec![], 2, 2));
 }

@@ -15,7 +15,7 @@ fn a_merged_copy_changes_no_date_and_undoes_no_deletion() {
         let original = date(world, 0, "a");
         world.crash(1, 0);
         world.delete(1, "b.txt");
-        let new = world.add_stranger(false);
+        let new = world.add_stranger();
         for (path, kind) in world.files(0) {
             world.save_file(new, &path, kind);
         }
@@ -34,7 +34,7 @@ fn a_merged_copy_changes_no_date_and_undoes_no_deletion() {
 #[test]
 fn of_two_found_copies_the_earlier_date_stays_and_an_offline_edit_is_no_conflict() {
     play(members(2), |world| {
-        let [early, late] = [(); 2].map(|()| world.add_stranger(false));
+        let [early, late] = [(); 2].map(|()| world.add_stranger());
         world.write(early, "photo");
         world.write(early, "note");
         world.join(early, Some(0));

@@ -8,31 +8,26 @@ use crate::world::{KEY, SECOND, Setup, World};
 #[test]
 fn a_peer_without_the_ticket_never_sees_the_folder_id() {
     play(members(2), |world| {
-        let strangers = [world.add_stranger(false), world.add_stranger(true)];
+        let stranger = world.add_stranger();
         world.write(0, "new");
         world.run_for(700 * SECOND);
-        for i in strangers {
-            for frame in world.machines[i].recorded.iter().flatten() {
-                let bytes = postcard::to_stdvec(frame).unwrap();
-                assert!(!bytes.windows(16).any(|part| part == KEY.id().0), "{frame:?}");
-            }
+        for frame in world.machines[stranger].recorded.iter().flatten() {
+            let bytes = postcard::to_stdvec(frame).unwrap();
+            assert!(!bytes.windows(16).any(|part| part == KEY.id().0), "{frame:?}");
         }
-        assert_eq!(world.machines[strangers[1]].recorded, Some(Vec::new()));
     });
 }
 
 #[test]
 fn a_joiner_whose_hints_are_offline_finds_the_other_members() {
-    for (legacy_member, legacy_joiner) in [(false, false), (true, false), (false, true)] {
-        play(Setup { legacy: legacy_member, ..members(2) }, move |world| {
-            world.crash(0, 0);
-            let joiner = world.add_stranger(legacy_joiner);
-            world.wait();
-            world.join(joiner, Some(0));
-            world.run_for(10 * SECOND);
-            assert_eq!(world.files(joiner), world.files(1));
-        });
-    }
+    play(members(2), |world| {
+        world.crash(0, 0);
+        let joiner = world.add_stranger();
+        world.wait();
+        world.join(joiner, Some(0));
+        world.run_for(10 * SECOND);
+        assert_eq!(world.files(joiner), world.files(1));
+    });
 }
 
 fn rejoin_read_only(world: &mut World, i: usize) {

@@ -85,10 +85,9 @@ impl World {
     }
 
     /// Starts a machine that has no ticket.
-    fn add_stranger(&mut self, legacy: bool) -> usize {
+    fn add_stranger(&mut self) -> usize {
         let mut machine = Machine::default();
         machine.left = true;
-        machine.legacy = legacy;
         self.machines.push(machine);
         let i = self.machines.len() - 1;
         self.machines[i].recorded = Some(Vec::new());

@@ -56,7 +56,7 @@ impl World {
 fn an_offer_survives_restarts_and_lost_frames_and_reaches_a_recipient_that_was_offline() {
     for relay in [None, Some(8)] {
         play(Setup { relay, ..members(2) }, |world| {
-            let new = world.add_stranger(false);
+            let new = world.add_stranger();
             world.crash(new, 0);
             world.share(0, new, FolderGrant::Write);
             world.restart(0);
@@ -85,7 +85,7 @@ fn an_offer_survives_restarts_and_lost_frames_and_reaches_a_recipient_that_was_o
 fn a_declined_or_withdrawn_offer_vanishes_and_does_not_block_the_next() {
     for relay in [None, Some(8)] {
         play(Setup { relay, ..members(2) }, |world| {
-            let new = world.add_stranger(false);
+            let new = world.add_stranger();
             world.share(0, new, FolderGrant::Write);
             world.wait();
             world.crash(0, 0);
@@ -119,7 +119,7 @@ fn an_offer_vanishes_when_its_sender_leaves_or_loses_access() {
     ];
     for end in endings {
         play(members(2), move |world| {
-            let new = world.add_stranger(false);
+            let new = world.add_stranger();
             world.share(1, new, FolderGrant::Write);
             world.wait();
             assert_eq!(world.offers(new).len(), 1);
@@ -133,7 +133,7 @@ fn an_offer_vanishes_when_its_sender_leaves_or_loses_access() {
 #[test]
 fn offers_are_bounded_for_each_sender() {
     play(members(2), |world| {
-        let new = world.add_stranger(false);
+        let new = world.add_stranger();
         world.wait();
         for n in 100..=255 {
             let key = FolderKey::Write([n; 32]);
@@ -151,7 +151,7 @@ fn offers_are_bounded_for_each_sender() {
 #[test]
 fn nothing_is_offered_or_confirmed_that_is_not_saved() {
     play(members(2), |world| {
-        let new = world.add_stranger(false);
+        let new = world.add_stranger();
         for i in [0, new] {
             world.machines[i].failing.insert(Operation::SaveShares);
         }
@@ -180,7 +180,7 @@ fn a_successor_is_offered_the_folders_of_its_predecessor_with_the_same_rights() 
         play(members(2), move |world| {
             world.set_role(1, role);
             world.crash(1, 0);
-            let new = world.add_stranger(false);
+            let new = world.add_stranger();
             world.change_list(|roster| {
                 roster.removed.insert(id_of(1));
                 roster.successors.insert(id_of(1), id_of(new));
@@ -201,11 +201,9 @@ fn a_successor_is_offered_the_folders_of_its_predecessor_with_the_same_rights() 
 fn taking_access_back_needs_the_member_list() {
     play(members(2), |world| {
         let required = |role| Ok(Some(RoleChange { role, required: true }));
-        let new = world.add_stranger(false);
-        let old = world.add_stranger(true);
+        let new = world.add_stranger();
         world.wait();
         assert_eq!(world.role_change(0, 0, FolderGrant::Write), Err(ShareError::Itself));
-        assert_eq!(world.role_change(0, old, FolderGrant::Write), Err(ShareError::OlderVersion));
         assert_eq!(world.role_change(0, new, FolderGrant::Nothing), Err(ShareError::NotShared));
         assert_eq!(world.role_change(0, 1, FolderGrant::Nothing), Err(ShareError::NeedsMemberList));
         assert_eq!(world.role_change(0, 1, FolderGrant::Read), Err(ShareError::NeedsMemberList));
@@ -232,7 +230,7 @@ fn in_no_order_of_commands_does_a_device_become_a_replica_and_get_the_key() {
     for order in 0..256 {
         let mut world = World::new(1, members(1));
         world.boot(0);
-        let new = world.add_stranger(false);
+        let new = world.add_stranger();
         world.wait();
         assert_eq!(
             world.role_change(0, new, FolderGrant::Encrypted),
@@ -267,4 +265,40 @@ fn in_no_order_of_commands_does_a_device_become_a_replica_and_get_the_key() {
             assert_eq!(world.offers(new).len(), usize::from(is_plain), "{grants:?}");
         }
     }
+}
+
+fn make_replica_of_another_folder(world: &mut World, i: usize) {
+    world.change_list(|roster| _ = roster.replicas.insert(([9; 16], id_of(i)), None));
+}
+
+#[test]
+fn a_ticket_lets_a_replica_in_only_after_the_user_has_named_it() {
+    play(members(2), |world| {
+        let replica = world.add_stranger();
+        make_replica_of_another_folder(world, replica);
+        world.write(0, "diary");
+        world.wait();
+        world.join(replica, Some(0));
+        world.run_for(700 * crate::world::SECOND);
+        assert!(world.files(replica).is_empty());
+        world.share(0, replica, FolderGrant::Write);
+        world.wait();
+        assert_eq!(world.files(replica), world.files(0));
+        // The other members take the word of the one that has named it.
+        world.crash(0, 0);
+        world.write(1, "later");
+        world.wait();
+        assert_eq!(world.files(replica), world.files(1));
+    });
+}
+
+#[test]
+fn a_member_that_becomes_the_replica_of_another_folder_goes_on_syncing() {
+    play(members(2), |world| {
+        make_replica_of_another_folder(world, 1);
+        world.restart(0);
+        world.write(0, "later");
+        world.wait();
+        assert_eq!(world.files(1), world.files(0));
+    });
 }

@@ -161,7 +161,7 @@ fn a_dismissal_reaches_all_members_and_a_newcomer_reports_the_same_as_they_do() 
         remove_unnoticed(world, 0);
         world.write(STOLEN, "planted");
         admin_returns(world);
-        let newcomer = world.add_stranger(false);
+        let newcomer = world.add_stranger();
         world.set_access(newcomer, (*world.machines[ADMIN].access).clone());
         world.join(newcomer, Some(ADMIN));
         world.wait();
@@ -172,19 +172,6 @@ fn a_dismissal_reaches_all_members_and_a_newcomer_reports_the_same_as_they_do() 
         world.wait();
         check_reported(world, &[]);
         assert!(reported(world, newcomer).is_empty() && world.files(ADMIN).contains_key("planted"));
-    });
-}
-
-#[test]
-fn changes_that_come_through_an_older_version_are_reported() {
-    play(crate::world::Setup { legacy: true, ..members(3) }, |world| {
-        let files = world.files(ADMIN);
-        remove_unnoticed(world, 0);
-        world.delete(STOLEN, "a");
-        admin_returns(world);
-        assert_eq!(reported(world, ADMIN), ["a"]);
-        undo(world, ADMIN, false).expect("a report");
-        assert_eq!(world.files(NAS), files);
     });
 }
 

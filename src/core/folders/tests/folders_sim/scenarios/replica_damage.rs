@@ -45,7 +45,7 @@ impl World {
 /// The damage is reported and repaired, and no file changes. A member that was off all the time then gets everything.
 fn check_repair(damage: impl Fn(&mut World) + Send + Copy + 'static) {
     play(apart(2), move |world| {
-        let late = world.add_stranger(false);
+        let late = world.add_stranger();
         world.change_list(|_| {});
         world.take_turns();
         damage(world);

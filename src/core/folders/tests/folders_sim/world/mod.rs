@@ -49,8 +49,6 @@ pub struct Setup {
     pub in_a_row: bool,
     /// Whether every second member has a file system mounted in the folder.
     pub submounts: bool,
-    /// Whether the second member lacks progress reports and history queries.
-    pub legacy: bool,
     pub confirm_deletes: bool,
     /// Number of links that the relay carries, if the members reach each other only through one.
     pub relay: Option<usize>,
@@ -138,9 +136,6 @@ pub struct Machine {
     pub core: Option<Folders>,
     pub receive_only: bool,
     pub reads_only: bool,
-    pub legacy: bool,
-    /// Whether it reports without statements, like version 0.5.
-    pub is_older: bool,
     pub paused: bool,
     pub left: bool,
     /// Whether it runs, but is cut off from the relay.
@@ -249,7 +244,6 @@ impl World {
             let mut machine = Machine {
                 receive_only: last && (setup.receive_only || setup.reads_only),
                 reads_only: last && setup.reads_only,
-                legacy: setup.legacy && i == 1,
                 skew_ms: if setup.skewed { rng.below(7_200_000) as i64 - 3_600_000 } else { 0 },
                 ..Machine::default()
             };

@@ -6,13 +6,11 @@ use kith_base::wire::bounded::Text;
 use kith_folders::event::Event;
 use kith_folders::frame::FolderFrame;
 use kith_mesh::Ver;
-use kith_mesh::record::{
-    BROWSING, Card, FOLDERS, HISTORY, LOW_POWER, REPLICAS, SHARING, SLOW_HEARTBEATS,
-};
+use kith_mesh::record::{Card, LOW_POWER, SLOW_HEARTBEATS};
 use kith_mesh::view::{NodeState, NodeView, View};
 use kith_pieces::frame::Reject;
 
-use super::{DEVICES, FIRST_REPLICA, KEY, Message, Next, SECOND, World, id_of, replica_id};
+use super::{DEVICES, FIRST_REPLICA, Message, Next, SECOND, World, id_of, replica_id};
 use crate::oracle::Told;
 
 pub(super) fn pair(a: usize, b: usize) -> (usize, usize) {
@@ -50,15 +48,11 @@ impl World {
     pub(super) fn show_graph(&mut self, i: usize) {
         let nodes = self.all().map(|other| {
             let machine = &self.machines[other];
-            let modern = !machine.legacy && !self.machines[i].legacy;
-            let mut tags = if modern {
-                format!("{FOLDERS} {HISTORY} {SHARING} {REPLICAS} {BROWSING}")
+            let tags = if self.setup.low_power {
+                format!("{SLOW_HEARTBEATS} {LOW_POWER}")
             } else {
-                FOLDERS.into()
+                String::new()
             };
-            if self.setup.low_power {
-                tags += &format!(" {SLOW_HEARTBEATS} {LOW_POWER}");
-            }
             let ver = Ver { epoch: machine.boot, ..Ver::default() };
             let card = Arc::new(Card {
                 ver,
@@ -71,12 +65,8 @@ impl World {
             NodeView { id: id_of(other), state, since_ms: 0, card }
         });
         let replicas = self.replicas.iter().enumerate().map(|(r, replica)| {
-            let tags = Text::first_of(&format!("{FOLDERS} {HISTORY} {SHARING} {REPLICAS}"));
-            let card = Arc::new(Card {
-                key: DEVICES[FIRST_REPLICA + r].1.public(),
-                tags,
-                ..Card::default()
-            });
+            let card =
+                Arc::new(Card { key: DEVICES[FIRST_REPLICA + r].1.public(), ..Card::default() });
             let alive = self.is_reachable(i) && !replica.is_down;
             let state = if alive { NodeState::Alive } else { NodeState::Failed };
             NodeView { id: replica_id(r), state, since_ms: 0, card }
@@ -98,53 +88,21 @@ impl World {
             self.links.remove(&pair(a, b));
             self.relay.closing.retain(|(from, to)| pair(*from, *to) != pair(a, b));
         }
-        let history = !self.machines[a].legacy && !self.machines[b].legacy;
         for (i, other) in [(a, b), (b, a)] {
             let peer = id_of(other);
             self.machines[i].conversations.remove(&other);
             self.machines[i].open.retain(|(from, _)| *from != other);
             let relayed = self.setup.relay.is_some();
-            // A legacy machine greets every peer. `send_frame` adds the folder id.
-            let sharing = history || self.machines[i].legacy;
-            let linked = Event::LinkUp {
-                peer,
-                speaks: true,
-                history,
-                sharing,
-                deltas: history,
-                removals: history,
-                replicas: false,
-                copies: history && !self.machines[a].is_older && !self.machines[b].is_older,
-
-                relayed,
-            };
+            let linked = Event::LinkUp { peer, relayed };
             self.tell(i, if up { linked } else { Event::LinkDown { peer } });
         }
     }
 
     /// Sends a frame. A full lane may drop any frame except `Nope`, which ends a request.
     pub(super) fn send_frame(&mut self, from: usize, to: usize, frame: FolderFrame) {
-        let frame = match frame {
-            FolderFrame::BlindJoin { proof, writer } if self.machines[from].legacy => {
-                FolderFrame::Join { folder: KEY.id(), proof, known: false, writer }
-            }
-            frame => frame,
-        };
         if matches!(frame, FolderFrame::Digest { .. }) {
             self.machines[from].conversations.insert(to);
         }
-        let new = matches!(
-            frame,
-            FolderFrame::Synced { .. }
-                | FolderFrame::Accepted { .. }
-                | FolderFrame::Dismissed { .. }
-                | FolderFrame::Release
-                | FolderFrame::BlindJoin { .. }
-                | FolderFrame::Offer(_)
-                | FolderFrame::EndOffer { .. }
-                | FolderFrame::OfferReply { .. }
-        );
-        assert!(!new || !self.machines[to].legacy, "member {to} does not know {frame:?}");
         if matches!(frame, FolderFrame::Nope { .. }) || !self.mishap(50) {
             let told = self.told_by(from, &frame);
             self.send(from, to, Message::Frame(frame, told));
@@ -158,8 +116,6 @@ impl World {
         request: u64,
         frame: FolderFrame,
     ) {
-        let is_old = matches!(frame, FolderFrame::Ask { part, .. } if part == part.plain());
-        assert!(is_old || !self.machines[to].legacy, "member {to} does not know {frame:?}");
         self.machines[from].open.insert((to, request));
         if self.mishap(50) {
             let busy = FolderFrame::Nope { request, why: Reject::Busy };
@@ -198,7 +154,7 @@ impl World {
             }
             Message::Frame(frame, told) => {
                 self.hear(from, to, told);
-                if matches!(frame, FolderFrame::Gone { .. } | FolderFrame::Leave { .. }) {
+                if matches!(frame, FolderFrame::Gone { .. }) {
                     self.machines[to].conversations.remove(&from);
                 }
                 if let Some(recorded) = &mut self.machines[to].recorded {
@@ -207,7 +163,7 @@ impl World {
                 if let FolderFrame::Nope { request, .. } = frame {
                     self.machines[to].open.remove(&(from, request));
                 }
-                if matches!(frame, FolderFrame::Status { .. } | FolderFrame::Report { .. }) {
+                if matches!(frame, FolderFrame::Report { .. }) {
                     self.machines[to].heard_at.insert(from, self.now);
                 }
                 self.tell(to, Event::FromPeer { peer, frame });

@@ -73,21 +73,7 @@ impl World {
         self.steps += 1;
         replica.links.insert(i, self.steps);
         let relayed = self.setup.relay.is_some();
-        self.tell(
-            i,
-            Event::LinkUp {
-                peer,
-                speaks: true,
-                history: true,
-                sharing: true,
-                deltas: true,
-                removals: true,
-                replicas: true,
-                copies: true,
-
-                relayed,
-            },
-        );
+        self.tell(i, Event::LinkUp { peer, relayed });
     }
 
     pub(super) fn unlink_replicas(&mut self, i: usize) {
@@ -115,7 +101,8 @@ impl World {
     pub(super) fn perform_for_replica(&mut self, i: usize, effect: Effect) -> Option<Effect> {
         match effect {
             Effect::ReplicaJob(job) => {
-                let r = self.replica_number(&job.replica).expect("a replica");
+                // A machine that the list has made a replica stores nothing, and never answers.
+                let r = self.replica_number(&job.replica)?;
                 let epoch = *self.replicas[r].links.get(&i).expect("a job needs a link");
                 self.machines[i].replica_jobs.insert(job.number);
                 let mut at = self.now;
