@@ -7,7 +7,7 @@ use kith_folders::event as folders;
 use kith_mail::event as courier;
 use kith_mesh::access::Access;
 use kith_mesh::query::QueryEvent;
-use kith_mesh::{NodeId, failure_detector, peers, topology};
+use kith_mesh::{failure_detector, peers, topology};
 use kith_pieces::event as exchange;
 use kith_streams::forwarder;
 
