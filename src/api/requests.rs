@@ -332,6 +332,9 @@ pub struct AskShare {
     /// is public already. Without a recipient, the file becomes public.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
+    /// Whether the recipient may read the file although it is an encrypted replica.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub plain: bool,
 }
 
 /// Response to `share`.
@@ -343,6 +346,9 @@ pub struct ShareBegun {
     /// The node that `to` names. Address the message with the ticket to this id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipient: Option<HexId>,
+    /// Whether that is an encrypted replica, which gets no file that is public.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub to_replica: bool,
     /// Why the recipient may not be the intended node; hostile text until escaped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,

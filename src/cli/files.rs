@@ -110,7 +110,7 @@ pub(super) fn share_all(
         while begun.len() < AHEAD
             && let Some(path) = paths.next()
         {
-            match client.call(&op::share(&AskShare { path, to: None })) {
+            match client.call(&op::share(&AskShare { path, to: None, plain: false })) {
                 Ok(one) => begun.push_back(one),
                 Err(trouble) if trouble.exit() == Exit::NoDaemon => return troubles.push(trouble),
                 Err(trouble) => troubles.push(trouble),

@@ -110,9 +110,19 @@ fn offer(
     let mut to = to.to_owned();
     let mut warnings = Vec::new();
     for path in paths {
-        let begun =
-            client.call(&op::share(&AskShare { path: path.clone(), to: Some(to.clone()) }))?;
-        shared.push(files::until_shared(client, &begun, &follow)?);
+        let begun = client.call(&op::share(&AskShare {
+            path: path.clone(),
+            to: Some(to.clone()),
+            plain: args.plain,
+        }))?;
+        let file = files::until_shared(client, &begun, &follow)?;
+        if begun.to_replica && is_public(&file) {
+            let why =
+                format!("{} is public, and an encrypted replica gets no public files", file.name);
+            let remedy = format!("run {KITH} forget FILE, and send it again");
+            return Err(CliError::new(Exit::Failed, "nothing was sent", why, &remedy));
+        }
+        shared.push(file);
         // The name is resolved once, so that all files and the letter go to the same key.
         to = begun.recipient.map_or(to, |id| id.0.to_string());
         warnings.extend(begun.warning);

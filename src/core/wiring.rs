@@ -65,8 +65,8 @@ impl Signal {
                     )
             }
             Signal::Exchange(event) => {
-                use exchange::Event::{LinkDown, LinkUp};
-                matches!(event, LinkUp { .. } | LinkDown { .. })
+                use exchange::Event::{Access, LinkDown, LinkUp};
+                matches!(event, LinkUp { .. } | LinkDown { .. } | Access(_))
             }
             Signal::Courier(event) => {
                 use courier::Event::{Access, LinkDown, LinkUp};
@@ -92,10 +92,11 @@ impl Signal {
     }
 }
 
-/// The signals that make each service apply a new access check. Files need none, because they only use links.
+/// The signals that make each service apply a new access check.
 pub fn access(access: &Arc<Access>) -> Vec<Signal> {
     vec![
         Signal::Topology(topology::Event::Access(access.clone())),
+        Signal::Exchange(exchange::Event::Access(access.clone())),
         Signal::Courier(courier::Event::Access(access.clone())),
         Signal::Forwarder(forwarder::Event::Access(access.clone())),
         Signal::Folders(folders::Event::Access(access.clone())),

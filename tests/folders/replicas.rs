@@ -1,6 +1,7 @@
 //! Encrypted replicas, and what their tests share.
 
 mod bad_input;
+mod files;
 mod git;
 mod keys;
 mod recovery;

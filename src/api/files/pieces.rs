@@ -101,16 +101,34 @@ pub(crate) async fn recipient(
     Ok((Some(id), warning))
 }
 
+/// Whether a recipient is an encrypted replica. Fails if it is, unless the user has said `plain`.
+pub(crate) async fn check_replica(
+    context: &ApiContext,
+    to: Option<NodeId>,
+    plain: bool,
+) -> Result<bool, Failure> {
+    let Some(id) = to else { return Ok(false) };
+    let is_replica = crate::members::report(context).await?.access.is_replica(&id);
+    if is_replica && !plain {
+        let what = format!("cannot send a file to {}", context.view().name(&id));
+        let why = "that device is an encrypted replica, and could read the file".into();
+        let remedy = format!("if it may: {KITH} send FILE --to WHO --plain");
+        return Err(Failure::refused(&what, Refused { why }).trying(remedy));
+    }
+    Ok(is_replica)
+}
+
 async fn share(
     context: web::Data<ApiContext>,
     body: web::Json<AskShare>,
 ) -> Result<HttpResponse, Failure> {
     let path = absolute(&body.path)?;
     let (to, warning) = recipient(&context, body.to.as_deref()).await?;
+    let to_replica = check_replica(&context, to, body.plain).await?;
     let refused = ask("exchange", &context.services.share, Share { path, to }).await?;
     let what = format!("cannot share {}", body.path);
     let transfer = refused.map_err(|refused| Failure::refused(&what, refused))?;
-    let begun = ShareBegun { transfer, recipient: to.map(HexId), warning };
+    let begun = ShareBegun { transfer, recipient: to.map(HexId), to_replica, warning };
     Ok(HttpResponse::Accepted().json(Shaped::new(begun)))
 }
 

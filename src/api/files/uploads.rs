@@ -200,6 +200,7 @@ async fn share_upload(
     query: web::Query<ShareQuery>,
 ) -> Result<HttpResponse, Failure> {
     let (to, warning) = recipient(&context, query.to.as_deref()).await?;
+    super::pieces::check_replica(&context, to, false).await?;
     let number = numbered.upload;
     let path = on_disk(&context, move |uploads| uploads.finish(number)).await?;
     let shown = portable(&path);

@@ -65,6 +65,9 @@ pub struct SendArgs {
     /// The recipient, or several: desk,nas
     #[arg(long, aliases = ["with", "for"], value_name = "WHO")]
     pub to: String,
+    /// Send them although the recipient is an encrypted replica, which can then read them
+    #[arg(long)]
+    pub plain: bool,
     /// A message to send with the files
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     pub msg: Option<String>,

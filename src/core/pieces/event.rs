@@ -105,6 +105,8 @@ pub enum Event {
         rtt_us: u32,
     },
     Graph(Arc<View>),
+    /// Says which devices are encrypted replicas.
+    Access(Arc<kith_mesh::access::Access>),
     FromPeer {
         peer: NodeId,
         frame: PieceFrame,

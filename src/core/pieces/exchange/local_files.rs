@@ -106,6 +106,7 @@ pub(super) fn is_possible(file: &KnownFile) -> bool {
 #[derive(Debug, Default)]
 pub(super) struct LocalFiles {
     files: BTreeMap<FileId, LocalFile>,
+    pub(super) access: std::sync::Arc<kith_mesh::access::Access>,
     /// Files with new pieces that were not yet reported to interested peers.
     with_news: BTreeSet<FileId>,
     /// Whether anything has changed since [`LocalFiles::take_changed`].
@@ -129,9 +130,11 @@ impl LocalFiles {
         self.files.iter()
     }
 
-    /// A file as a peer may see it. For a peer outside of its audience, the file does not exist.
+    /// A file as a peer may see it. For a peer outside of its audience, the file does not exist. An
+    /// encrypted replica is not part of the public: it may learn the ids of files from announcements.
     pub(super) fn get_for(&self, peer: &NodeId, file: &FileId) -> Option<&LocalFile> {
-        self.files.get(file).filter(|local| local.audience.admits(peer))
+        let local = self.files.get(file).filter(|local| local.audience.admits(peer))?;
+        (!local.audience.is_public() || !self.access.is_replica(peer)).then_some(local)
     }
 
     /// Whether a download fills the file.

@@ -134,6 +134,7 @@ impl Exchange {
             Event::LinkDown { peer } => self.link_down(now, peer),
             Event::Measured { peer, rtt_us } => self.downloads.measured(&peer, rtt_us),
             Event::Graph(view) => self.index.graph_changed(&view),
+            Event::Access(access) => self.files.access = access,
             Event::FromPeer { peer, frame } => self.handle_frame(now, peer, frame, out),
             Event::Received { peer, request } => {
                 self.changed |= self.downloads.received(now, peer, request, out)

@@ -89,6 +89,23 @@ fn a_recipient_is_served() {
 }
 
 #[test]
+fn a_replica_gets_only_the_files_that_are_sent_to_it() {
+    use kith_mesh::access::{Access, Roster};
+
+    let roster = Roster { replicas: [(([9; 16], id(3)), None)].into(), ..Roster::default() };
+    let access = Access { roster: Some(Arc::new(roster)), ..Access::default() };
+    let is_read = |out: Vec<Effect>| out.iter().any(|one| matches!(one, Effect::Read { .. }));
+    let mut sender = member();
+    sender.tell(Event::Access(Arc::new(access)));
+    sender.tell(Event::Serve(file(1, 2, Bitmap::all(2))));
+    assert!(is_told_of_all(1, &sender.hear(1, wants())));
+    let seen = probe(&mut sender);
+    assert!(!is_told_of_all(3, &seen) && !is_read(seen));
+    sender.tell(sent_to(&[3]));
+    assert!(is_read(sender.hear(3, ask(4, FilePart::Piece(0), 100))));
+}
+
+#[test]
 fn a_waiting_peer_is_told_when_the_audience_includes_it() {
     let mut sender = member();
     sender.tell(sent_to(&[1]));
