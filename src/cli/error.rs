@@ -148,11 +148,6 @@ impl CliError {
         self
     }
 
-    /// Whether the daemon has answered that something does not exist, which may be the route.
-    pub fn is_not_found(&self) -> bool {
-        self.code == Some(Code::NotFound)
-    }
-
     pub fn exit(&self) -> Exit {
         self.exit
     }

@@ -187,7 +187,8 @@ impl StateDir {
         Some(text)
     }
 
-    pub fn takes_writes(&self) -> bool {
+    #[cfg(test)]
+    fn takes_writes(&self) -> bool {
         let written = self.write_atomic(PROBE, b"?", 0o600, Durability::Cached);
         written.is_ok() && fs::remove_file(self.path.join(PROBE)).is_ok()
     }

@@ -1,5 +1,4 @@
-//! The nodes that may open this node's web UI through the mesh. They have a file of their own, which older versions
-//! ignore.
+//! The nodes that may open this node's web UI through the mesh.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;

@@ -121,11 +121,11 @@ pub enum Gossip {
     Evened(BucketSet),
     /// A message that nodes pass on until it reaches its target.
     Route(RoutedMessage),
-    /// A comparison of directories. Only for nodes with the capability `directory`.
+    /// A comparison of directories.
     Directory(DirectoryMessage),
-    /// A message of a query. Only for nodes with the capability `queries`, and also allowed on relayed links.
+    /// A message of a query. It is also allowed on relayed links.
     Query(Box<QueryFrame>),
-    /// Finds or repairs a gap in shouts. Only for nodes with the capability `shouts`.
+    /// Finds or repairs a gap in shouts.
     Shouts(ShoutMessage),
 }
 

@@ -34,33 +34,6 @@ pub const CARD_BYTES_MAX: usize = 2 * 1024;
 /// have a higher one.
 pub const EPOCH_MAX: u64 = 1 << 53;
 
-/// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
-/// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 23] = [
-    STREAMS,
-    FOLDERS,
-    WITHDRAWALS,
-    READ_RECEIPTS,
-    HISTORY,
-    TUNNELS,
-    MEMBERS,
-    SHARING,
-    SLOW_HEARTBEATS,
-    COMPRESSION,
-    DELTAS,
-    LASTING_MAIL,
-    DELIVERIES,
-    INVITATIONS,
-    DIRECTORY,
-    REMOVALS,
-    QUERIES,
-    REPLICAS,
-    SHOUTS,
-    HEIRS,
-    BROWSING,
-    COPIES,
-    HOLDS,
-];
 /// The key of the tag with the node's version of kith.
 pub const VERSION_TAG: &str = "v";
 /// The key of the tag that names a node's member list and its digest.
@@ -71,54 +44,8 @@ pub const HOST_TAG: &str = "host";
 pub const PORT_TAG: &str = "port";
 /// The key of the tag that says when the card was signed, in Unix seconds.
 pub const SIGNED_TAG: &str = "at";
-/// The node compares its directory with its neighbors.
-pub const DIRECTORY: &str = "directory";
-/// The node answers queries and passes them on.
-pub const QUERIES: &str = "queries";
-/// The node repairs gaps in shouts with its neighbors.
-pub const SHOUTS: &str = "shouts";
-/// The node can be an encrypted replica, and use one.
-pub const REPLICAS: &str = "replicas";
-/// The node understands which folders a replica stores for its predecessors.
-pub const HEIRS: &str = "heirs";
-/// The node lists the files of a folder, and confirms that it holds them.
-pub const BROWSING: &str = "browsing";
-/// The node says in its reports who has which files of a folder.
-pub const COPIES: &str = "copies";
-/// The node fetches the files that members send into a holding area, and says so.
-pub const HOLDS: &str = "holds";
-/// The node supports member lists.
-pub const MEMBERS: &str = "members";
-/// The node supports streams and everything built on them.
-pub const STREAMS: &str = "streams";
-/// The node supports tunnels, which outlive their streams.
-pub const TUNNELS: &str = "tunnels";
-/// The node supports shared folders.
-pub const FOLDERS: &str = "folders";
-/// The node reports its backlog in a folder, serves the folder's history, and opens links for folders on demand.
-pub const HISTORY: &str = "history";
-/// The node understands folder greetings without a folder id, and offers of folders.
-pub const SHARING: &str = "sharing";
-/// The node reads file data and folder indexes that are compressed with zstd.
-pub const COMPRESSION: &str = "zstd";
-/// The node answers requests for several parts of a folder's files at once, and for the parts of delta transfers.
-pub const DELTAS: &str = "deltas";
-/// The node orders letters, and opens letters that are sealed with its fallback key.
-pub const LASTING_MAIL: &str = "lasting-mail";
-/// The node reports what has become of a file that was sent.
-pub const DELIVERIES: &str = "deliveries";
-/// The node shares which invitations are used or revoked.
-pub const INVITATIONS: &str = "invitations";
-/// The node reports which changes of a removed node had reached a folder before the removal.
-pub const REMOVALS: &str = "removals";
-/// The node deletes an unread letter when its sender withdraws it.
-pub const WITHDRAWALS: &str = "withdrawals";
-/// The node confirms read receipts.
-pub const READ_RECEIPTS: &str = "read-receipts";
 /// The node carries streams between other nodes.
 pub const CARRIES: &str = "carries";
-/// The node sends heartbeats rarely on links with nodes in low-power mode.
-pub const SLOW_HEARTBEATS: &str = "slow-heartbeats";
 /// The node has a new key at each start.
 pub const TEMPORARY: &str = "temporary";
 pub const LOW_POWER: &str = "low-power";
@@ -141,8 +68,8 @@ pub struct Card {
     pub mailbox: bool,
     /// Onion and mail keys, opaque to the mesh.
     pub keys: Blob<CARD_KEYS_BYTES_MAX>,
-    /// Words separated by spaces. Some say what the node can do ([`CAPABILITIES`]). Others have the form
-    /// `heir=OLD:NEW`: the node's owner let NEW in under the label of OLD. [`super::tags`] reads the user's tags.
+    /// Words separated by spaces. Some name a mode, such as [`CARRIES`], and others have the form
+    /// `key=value`. [`super::tags`] reads the user's tags.
     pub tags: Text<1024>,
     /// When the node said goodbye, unix milliseconds; none if it has not said goodbye.
     pub leaving_ms: Option<u64>,
@@ -189,13 +116,13 @@ impl Card {
     /// Whether the node is in low-power mode. A link saves power if either end is. While a new card is
     /// on its way the ends may disagree, which only costs heartbeats.
     pub fn is_low_power(&self) -> bool {
-        self.speaks(LOW_POWER)
+        self.has_word(LOW_POWER)
     }
 
-    /// Whether the card's tags name this capability.
-    pub fn speaks(&self, capability: &str) -> bool {
+    /// Whether the card's tags have this word.
+    pub fn has_word(&self, word: &str) -> bool {
         // The search is much faster than the split, and settles most calls for a word that is absent.
-        self.tags.contains(capability) && self.tags.split(' ').any(|tag| tag == capability)
+        self.tags.contains(word) && self.tags.split(' ').any(|tag| tag == word)
     }
 }
 

@@ -144,7 +144,7 @@ impl RouteMap<'_> {
     /// and `to`.
     pub(super) fn ways_of_streams(&self, to: NodeId) -> Vec<Vec<NodeId>> {
         let card = |id: &NodeId| self.graph.card(id).and_then(Record::card);
-        let carries = |id: &NodeId| card(id).is_some_and(|card| card.speaks(CARRIES));
+        let carries = |id: &NodeId| card(id).is_some_and(|card| card.has_word(CARRIES));
         let mut ways: Vec<Vec<NodeId>> = Vec::new();
         if card(&to).is_none() || to == self.me() {
             return ways;

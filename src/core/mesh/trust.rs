@@ -86,7 +86,7 @@ pub fn pin_card(
     dialled: Option<SocketAddr>,
 ) -> bool {
     let changed = pin(book, id, &card.label, dialled);
-    if card.speaks(TEMPORARY) && book.label_pins.get(&*card.label) == Some(&id) {
+    if card.has_word(TEMPORARY) && book.label_pins.get(&*card.label) == Some(&id) {
         book.temporary.insert(id);
     }
     changed

@@ -54,21 +54,8 @@ fn variants_keep_their_numbers() {
 
 #[test]
 fn the_words_on_a_card_keep_their_spelling() {
-    let words = [
-        record::LIST_TAG,
-        record::MEMBERS,
-        record::TUNNELS,
-        record::HISTORY,
-        record::SHARING,
-        record::COMPRESSION,
-        record::DELTAS,
-        record::SLOW_HEARTBEATS,
-        record::LOW_POWER,
-    ];
-    assert_eq!(
-        words.join(" "),
-        "list members tunnels history sharing zstd deltas slow-heartbeats low-power"
-    );
+    let words = [record::LIST_TAG, record::VERSION_TAG, record::LOW_POWER];
+    assert_eq!(words.join(" "), "list v low-power");
 }
 
 #[test]

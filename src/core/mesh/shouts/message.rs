@@ -35,7 +35,7 @@ pub struct Held {
     pub last: u32,
 }
 
-/// A message between neighbors with the capability `shouts`.
+/// A message between neighbors.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ShoutMessage {
     /// How far the sender is in these series. It is repeated until it is confirmed.

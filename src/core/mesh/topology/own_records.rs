@@ -10,9 +10,9 @@ use kith_base::wire::bounded::{Blob, List, Text};
 use super::{Effect, RunIdentity};
 use crate::neighbor_selection::LinkCapacity;
 use crate::record::{
-    ADDRS_MAX, Broadcast, CAPABILITIES, CARD_KEYS_BYTES_MAX, CARRIES, CAST_BYTES_MAX, Card, Crypto,
-    EPOCH_MAX, HOST_TAG, HOSTS_MAX, LINKS_MAX, LIST_TAG, LOST_MAX, LOW_POWER, LinkEntry, LinkState,
-    PORT_TAG, Record, RecordBody, SIGNED_TAG, TEMPORARY,
+    ADDRS_MAX, Broadcast, CARD_KEYS_BYTES_MAX, CARRIES, CAST_BYTES_MAX, Card, Crypto, EPOCH_MAX,
+    HOST_TAG, HOSTS_MAX, LINKS_MAX, LIST_TAG, LOST_MAX, LOW_POWER, LinkEntry, LinkState, PORT_TAG,
+    Record, RecordBody, SIGNED_TAG, TEMPORARY,
 };
 use crate::shouts::BroadcastCounter;
 use crate::tags::Tags;
@@ -31,7 +31,7 @@ const LAST_BOOT: Duration = Duration::from_secs(10);
 pub(super) struct CardContent {
     pub(super) addrs: Vec<SocketAddr>,
     pub(super) keys: Blob<CARD_KEYS_BYTES_MAX>,
-    /// Tags that name successors of other nodes. The capabilities of this node are added when the card is signed.
+    /// Tags that name successors of other nodes. The node's own words are added when the card is signed.
     pub(super) tags: Text<1024>,
     /// Tags about the member list.
     pub(super) member_tags: Text<1024>,
@@ -92,8 +92,7 @@ impl OwnRecords {
             leaving,
         } = &self.card;
         let carries = carries.then_some(CARRIES);
-        let capabilities =
-            CAPABILITIES.into_iter().chain(carries).chain(low_power.then_some(LOW_POWER));
+        let modes = carries.into_iter().chain(low_power.then_some(LOW_POWER));
         let hosts = self.identity.hosts.iter().take(HOSTS_MAX);
         let mut values: Vec<String> = hosts.map(|host| format!("{HOST_TAG}={host}")).collect();
         values.push(format!("{PORT_TAG}={}", self.identity.port));
@@ -101,7 +100,7 @@ impl OwnRecords {
         let is_listed = member_tags.split(' ').any(|tag| tag.starts_with(LIST_TAG));
         values.extend(is_listed.then(|| format!("{SIGNED_TAG}={}", now_ms / 1000)));
         // If the tags do not fit, the oldest successors are left out.
-        let mut words: Vec<&str> = capabilities.chain(member_tags.split_whitespace()).collect();
+        let mut words: Vec<&str> = modes.chain(member_tags.split_whitespace()).collect();
         words.extend(self.identity.temporary.then_some(TEMPORARY));
         words.extend(values.iter().map(String::as_str));
         let first_successor = words.len();
@@ -234,18 +233,18 @@ mod tests {
         own.card.tags = Text::new("heir=a:b").expect("short");
         let signed = own.sign_card(0);
         let card = signed.card().expect("a card");
-        assert!(!card.speaks(CARRIES) && card.speaks("heir=a:b"));
+        assert!(!card.has_word(CARRIES) && card.has_word("heir=a:b"));
         own.card.carries = true;
         own.card.user_tags = Tags::parse(["role=nas"]).expect("valid");
         own.card.health = Text::new(format!("health=a {}", "p=b ".repeat(250))).expect("fits");
         let signed = own.sign_card(0);
         let card = signed.card().expect("a card");
-        assert!(card.speaks("heir=a:b") && card.speaks("health=a"));
+        assert!(card.has_word("heir=a:b") && card.has_word("health=a"));
         assert_eq!(Tags::of(card), own.card.user_tags, "a report displaces nothing");
         // The longest list of successors (see `peers::successors`) leaves room for the node's own words.
         own.card.tags = Text::new("h".repeat(944)).expect("fits");
         let signed = own.sign_card(0);
-        assert!(signed.card().expect("a card").speaks(CARRIES));
+        assert!(signed.card().expect("a card").has_word(CARRIES));
     }
 
     #[test]

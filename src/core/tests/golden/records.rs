@@ -20,7 +20,6 @@ use crate::{
 fn bodies(signer: &Signer) -> [(&'static str, RecordBody); 4] {
     let id = signer.id();
     let ver = Ver { epoch: NOW_MS, seq: 300 };
-    // Version 0.1.0 has no capabilities on its card.
     let plain = Card {
         key: signer.key(),
         network: text("home"),
@@ -33,13 +32,8 @@ fn bodies(signer: &Signer) -> [(&'static str, RecordBody); 4] {
         tags: text(""),
         leaving_ms: None,
     };
-    let tags = [
-        record::STREAMS,
-        record::FOLDERS,
-        record::WITHDRAWALS,
-        record::READ_RECEIPTS,
-        record::CARRIES,
-    ];
+    // Stored cards have words that nothing reads.
+    let tags = ["streams folders withdrawals read-receipts", record::CARRIES];
     let leaving =
         Card { tags: text(&tags.join(" ")), leaving_ms: Some(NOW_MS + 1), ..plain.clone() };
     let links = LinkState {

@@ -6,7 +6,7 @@ use kith_base::wire::bounded::Text;
 use kith_folders::event::Event;
 use kith_folders::frame::FolderFrame;
 use kith_mesh::Ver;
-use kith_mesh::record::{Card, LOW_POWER, SLOW_HEARTBEATS};
+use kith_mesh::record::{Card, LOW_POWER};
 use kith_mesh::view::{NodeState, NodeView, View};
 use kith_pieces::frame::Reject;
 
@@ -48,11 +48,7 @@ impl World {
     pub(super) fn show_graph(&mut self, i: usize) {
         let nodes = self.all().map(|other| {
             let machine = &self.machines[other];
-            let tags = if self.setup.low_power {
-                format!("{SLOW_HEARTBEATS} {LOW_POWER}")
-            } else {
-                String::new()
-            };
+            let tags = if self.setup.low_power { LOW_POWER.to_owned() } else { String::new() };
             let ver = Ver { epoch: machine.boot, ..Ver::default() };
             let card = Arc::new(Card {
                 ver,
