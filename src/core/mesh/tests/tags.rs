@@ -51,7 +51,7 @@ fn a_tag_neither_forges_nor_displaces_another_word_of_the_card() {
     assert_eq!([card.tag("host"), card.tag("list"), card.tag("heir")], [None; 3]);
     assert!(!card.is_low_power());
 
-    let heirs = Vec::from_iter((2..7).map(|n| format!("heir={}:{}", id(n), id(9))));
+    let heirs = Vec::from_iter((2..9).map(|n| format!("heir={}:{}", id(n), id(9))));
     node.handle(Time(1), Event::Tags(Text::first_of(&heirs.join(" "))), &mut Vec::new());
     let card = node.card().card().unwrap().clone();
     assert!(heirs.iter().all(|word| card.has_word(word)));
