@@ -9,10 +9,12 @@ use std::sync::LazyLock;
 
 use kith_os::canonical;
 use kith_os::program::is_named;
+use kith_store::runtime;
 use kith_text::in_shell;
 
 use super::args::{Cli, Flags, Verb};
-use super::own_node::default_profile;
+use super::daemon;
+use super::own_node::{default_profile, profiles};
 
 /// The name in a checkout.
 const NODE: &str = "node";
@@ -63,7 +65,13 @@ fn is_on_path(started: &Path, search: &OsStr) -> bool {
 /// Sets the name and the flags with which messages suggest commands.
 pub fn name_program(line: &Cli) {
     let is_daemon = matches!(line.verb, None | Some(Verb::Serve { .. }));
-    let flags = if is_daemon { selecting_flags(&line.flags) } else { line.flags.finding() };
+    let mut flags = line.flags.clone();
+    // A command without flags would reach the user's own node instead of this temporary one.
+    if line.verb.is_none() && !profiles().is_empty() && daemon::state_dir(&flags).is_none() {
+        let own = runtime::own_dirs().next();
+        flags.set.extend(own.map(|dir| format!("state.dir={}", dir.display())));
+    }
+    let flags = if is_daemon { selecting_flags(&flags) } else { flags.finding() };
     kith_text::program::set(typed(), flags);
 }
 

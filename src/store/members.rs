@@ -5,6 +5,7 @@
 //! A second file of that format repeats the list. A node that had lost its list would let removed
 //! nodes in, and could not learn of their removal from them.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -17,7 +18,7 @@ use super::state_dir::{Durability, StateDir, StateError};
 
 /// The name of the file in the state directory.
 const MEMBERS_FILE: &str = "members.bin";
-/// Takes the place of a missing [`MEMBERS_FILE`]. It has no key and no invitation.
+/// Takes the place of a missing [`MEMBERS_FILE`]. It lacks the contacts, which change often.
 const COPY_FILE: &str = "member-list.bin";
 const HEADER: &[u8] = b"kith members 1\n";
 
@@ -64,14 +65,9 @@ impl MemberStore {
         let Some(state) = self.state.as_ref().filter(|_| saved.list.is_some()) else {
             return Ok(());
         };
-        let copy = encode(&SavedMembers {
-            list: saved.list,
-            configured: saved.configured,
-            retired: saved.retired.clone(),
-            statements: saved.statements.clone(),
-            ..SavedMembers::default()
-        });
-        if std::fs::read(state.path().join(COPY_FILE)).is_ok_and(|old| old == *copy) {
+        let copy = encode(&SavedMembers { contacts: BTreeMap::new(), ..saved.clone() });
+        if std::fs::read(state.path().join(COPY_FILE)).is_ok_and(|old| Zeroizing::new(old) == copy)
+        {
             return Ok(());
         }
         state.write_atomic(COPY_FILE, &copy, 0o600, Durability::Synced)
@@ -153,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_file_leaves_the_list_but_no_key() {
+    fn the_copy_takes_the_place_of_a_lost_file_and_keeps_no_deleted_key() {
         let dir = tempfile::tempdir().unwrap();
         let state = Arc::new(StateDir::open(dir.path().join("state")).unwrap());
         let store = MemberStore::new(Some(state.clone()), ListSetting::Stored);
@@ -161,13 +157,14 @@ mod tests {
         store.save(&saved()).unwrap();
         std::fs::remove_file(state.path().join(MEMBERS_FILE)).unwrap();
         assert!(exists(state.path()));
-        assert_eq!(store.load().unwrap(), SavedMembers { owner_keys: Vec::new(), ..saved() });
+        assert_eq!(store.load().unwrap(), saved());
 
         std::fs::write(state.path().join(COPY_FILE), "damaged").unwrap();
         assert!(store.load().is_err());
-        store.save(&saved()).unwrap();
+        let without_key = SavedMembers { owner_keys: Vec::new(), ..saved() };
+        store.save(&without_key).unwrap();
         std::fs::remove_file(state.path().join(MEMBERS_FILE)).unwrap();
-        assert_eq!(store.load().unwrap().list, saved().list);
+        assert_eq!(store.load().unwrap(), without_key);
     }
 
     #[test]

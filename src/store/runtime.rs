@@ -22,12 +22,16 @@ pub fn roots() -> Vec<PathBuf> {
     runtime_dirs()
 }
 
+/// The places for the directory of this process, best first.
+pub fn own_dirs() -> impl Iterator<Item = PathBuf> {
+    roots().into_iter().map(|root| root.join(format!("node-{}", std::process::id())))
+}
+
 /// Creates the directory of this process, in the first root that allows it.
 pub fn open() -> Result<StateDir, StateError> {
-    let name = format!("node-{}", std::process::id());
     let mut refused = None;
-    for root in roots() {
-        match StateDir::open(root.join(&name)) {
+    for dir in own_dirs() {
+        match StateDir::open(dir) {
             Ok(dir) => return Ok(dir),
             Err(error) => refused = Some(error),
         }

@@ -158,6 +158,31 @@ fn a_stopped_node_is_replaced_by_no_other_profile_and_no_temporary_node() {
 }
 
 #[test]
+#[ignore = "full: slow"]
+fn the_hints_of_a_temporary_node_lead_to_it_although_the_user_has_a_profile() {
+    let home = std::sync::Arc::new(TempDir::new().unwrap());
+    let profiles = home.path().join(".config/kith/network");
+    fs::create_dir_all(&profiles).unwrap();
+    fs::write(profiles.join("home.toml"), "").unwrap();
+    let temporary = node("temporary").at(home.clone()).in_memory().spawn();
+    let hint = || {
+        Some(
+            temporary
+                .stderr()
+                .split_once("web UI with: node ")?
+                .1
+                .split_once(" open")?
+                .0
+                .to_owned(),
+        )
+    };
+    wait_until("the hint", || hint().is_some());
+    let hint = hint().unwrap();
+    let status = Vec::from_iter(hint.split(' ').chain(["status"]));
+    assert!(run(home.path(), &status).stdout.starts_with("temporary "), "{hint}");
+}
+
+#[test]
 fn bare_kith_prints_the_help_also_to_a_pipe_and_with_settings_in_the_environment() {
     let home = TempDir::new().unwrap();
     let mut kith = isolated(&program_called("kith"), &[], home.path());

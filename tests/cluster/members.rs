@@ -240,6 +240,7 @@ fn a_first_device_that_has_lost_its_list_admits_no_removed_device() {
     assert!(!desk.linked(&stolen.id));
     joined(&desk, "laptop", &[]);
     assert_eq!(names(&desk), ["desk", "laptop"]);
+    assert!(desk.tell(&["members", "recovery-code"]).contains("kithrecover1"));
 }
 
 #[test]

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use kith_base::wire::bounded::{List, Text};
+use kith_members::invitation::MemberInvitation;
 use kith_mesh::Ver;
 use kith_mesh::gossip::Gossip;
+use kith_mesh::invitation::DialAddress;
 use kith_mesh::record::{Card, Record};
 use kith_net::tls::{OUTDATED_ALPN, Tls, server_name};
 use kith_store::identity::Identity;
@@ -58,19 +60,34 @@ async fn an_unknown_caller_is_reported_by_its_address() {
     wait_or_say("it is listed", || rows().contains(NEEDS_UPGRADE), rows);
 }
 
-#[tokio::test]
-async fn connect_says_that_the_other_device_needs_the_upgrade() {
-    let desk = node("desk").start();
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let mut connect = desk.command(&["connect", &listener.local_addr().unwrap().to_string()]);
-    let connect = tokio::task::spawn_blocking(move || Done::of(connect.output().unwrap()));
-    let mut config =
-        ServerConfig::clone(&Tls::new(&Identity::generate().unwrap()).unwrap().server());
+/// Answers one caller as version 0.6 does.
+async fn answer(listener: &TcpListener) {
+    let tls = Tls::new(&Identity::generate().unwrap()).unwrap();
+    let mut config = ServerConfig::clone(&tls.server());
     config.alpn_protocols = vec![OUTDATED_ALPN.into()];
     let (tcp, _) = listener.accept().await.unwrap();
-    drop(TlsAcceptor::from(Arc::new(config)).accept(tcp).await.unwrap());
+    TlsAcceptor::from(Arc::new(config)).accept(tcp).await.unwrap();
+}
+
+#[tokio::test]
+async fn connect_and_join_say_that_the_other_device_needs_the_upgrade() {
+    let desk = node("desk").start();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let addr = listener.local_addr().unwrap();
+    let mut connect = desk.command(&["connect", &addr.to_string()]);
+    let connect = tokio::task::spawn_blocking(move || Done::of(connect.output().unwrap()));
+    answer(&listener).await;
     let done = connect.await.unwrap();
     assert!(done.code == Some(1) && done.stderr.contains(NEEDS_UPGRADE), "{done:?}");
+
+    desk.tell(&["members", "enable"]);
+    let mut invitation: MemberInvitation = desk.tell(&["invite"]).trim().parse().unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    invitation.places = List::first_of([DialAddress::Addr(listener.local_addr().unwrap())]);
+    let mut joining = node("new").joins_by(&invitation.to_string()).arg("--no-run").spawn();
+    answer(&listener).await;
+    assert_eq!(joining.end().code(), Some(1));
+    wait_until("the remedy", || joining.stderr().contains("upgrade kith on the inviting device"));
 }
 
 #[tokio::test]

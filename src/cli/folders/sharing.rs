@@ -245,7 +245,13 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
     let failed = done.folders.iter().filter(|folder| folder.error.is_some()).count() as u64;
     if failed > 0 {
         let why = format!("{} could not be accepted", quantity(failed, "offer"));
-        let remedy = &format!("{KITH} folder accept NAME DIR chooses another directory");
+        let mut refused = done.folders.iter().filter(|folder| folder.error.is_some());
+        let remedy = &match refused.all(|folder| folder.offer.from_replica) {
+            true => {
+                format!("if the replica may read the folder: {KITH} folder accept NAME --plain")
+            }
+            false => format!("{KITH} folder accept NAME DIR chooses another directory"),
+        };
         return Err(CliError::new(
             Exit::Failed,
             "cannot accept all offers".to_owned(),

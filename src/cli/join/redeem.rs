@@ -247,8 +247,11 @@ impl Attempt<'_> {
             .collect();
         let mut reasons = Vec::new();
         let mut timed_out = false;
+        let mut is_outdated = false;
         while let Some((result, place, text)) = asked.next().await {
             timed_out |= matches!(result, Err(RedeemError::Failed(ConnectionEnd::TimedOut)));
+            is_outdated |=
+                matches!(result, Err(RedeemError::Failed(ConnectionEnd::Outdated { .. })));
             match result {
                 Ok(sponsor) => return Ok(Found { sponsor, place: Some(place.clone()) }),
                 Err(RedeemError::Rejected(rejection)) if is_final(rejection) => {
@@ -256,6 +259,11 @@ impl Attempt<'_> {
                 }
                 Err(error) => reasons.push(format!("{}: {}", escape(&text), describe(&error))),
             }
+        }
+        if is_outdated {
+            // Waiting to be dialled by that device would not help.
+            let remedy = "upgrade kith on the inviting device, and use the same invitation again";
+            return Err(cannot("", remedy).because(reasons).into());
         }
         if timed_out {
             reasons.push("a firewall there, such as Windows Firewall, may block kith".into());

@@ -40,11 +40,14 @@ fn lines(peers: &[Peer]) -> Vec<String> {
     };
     let online = names(true).map(|names| format!("out of reach until they are upgraded: {names}"));
     let offline = names(false)
-        .map(|names| format!("offline now, and out of reach unless they are upgraded: {names}"));
+        .map(|names| format!("offline now; those that are upgraded already will connect: {names}"));
     let mut lines =
         Vec::from_iter(online.into_iter().chain(offline).map(|line| format!("  {line}")));
     if !lines.is_empty() {
-        lines.insert(0, format!("{PROTOCOLS_DIFFER}; changes and messages will wait"));
+        lines.insert(
+            0,
+            format!("{PROTOCOLS_DIFFER}; changes and messages for such devices will wait"),
+        );
     }
     lines
 }
@@ -84,7 +87,7 @@ mod tests {
         assert!(
             said[1].ends_with(&format!("until they are upgraded: {}, nas", escape("desk\x1b")))
         );
-        assert!(said[2].ends_with("unless they are upgraded: abababab, attic"), "{said:?}");
+        assert!(said[2].ends_with("already will connect: abababab, attic"), "{said:?}");
         assert_eq!(lines(&[]), [""; 0]);
     }
 

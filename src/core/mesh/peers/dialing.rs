@@ -350,6 +350,9 @@ impl Peers {
         if matches!(how, ConnectionEnd::Said(CloseReason::Full | CloseReason::Surplus, _)) {
             self.rest(now, id);
         }
+        // A refusal is evidence also after other failures, but only once.
+        let is_new_refusal = how.is_on_purpose()
+            && self.known.get(&id).is_some_and(|peer| peer.problem.as_ref() != Some(&text));
         match how {
             ConnectionEnd::Said(bye, _) if bye.is_decision() => {
                 self.turned_away(id, bye, &text, out)
@@ -374,7 +377,7 @@ impl Peers {
             // whether the process has ended.
             peer.dials.next = Some(now + DYING);
             return;
-        } else if peer.dials.backoff.fails() == 1 && text != NEEDS_UPGRADE {
+        } else if is_new_refusal || peer.dials.backoff.fails() == 1 && text != NEEDS_UPGRADE {
             self.known.note(now, id, format!("connection failed: {text}"));
         }
         let shortest = self.policy.peers.delay;

@@ -21,6 +21,34 @@ fn links(peers: &mut Peers, now: Time) -> ConnId {
     conn
 }
 
+#[test]
+fn a_refusal_before_any_card_is_evidence_once_even_after_other_failures() {
+    let refusal = |bye| ConnectionEnd::Said(bye, vec![]);
+    for (how, why) in [
+        (refusal(CloseReason::WrongNetwork), "the secret differs"),
+        (refusal(CloseReason::Banned), "banned there"),
+        (ConnectionEnd::Outdated { found: id(1) }, "until it is upgraded"),
+    ] {
+        let mut peers = registry(0, &[], AddressBook::default());
+        let conn = links(&mut peers, Time(1));
+        let mut out = tell(&mut peers, Time(2), Event::Closed { conn, how: ConnectionEnd::Lost });
+        let mut now = Time(2);
+        for how in [ConnectionEnd::TimedOut, ConnectionEnd::TimedOut, how.clone(), how] {
+            while dialled(&out).is_empty() {
+                now = peers.next_wake().expect("a planned dial");
+                peers.wake(now, &mut out);
+            }
+            out = tell(&mut peers, now, Event::Closed { conn: dialled(&out)[0].0, how });
+        }
+        let evidence = peers.evidence(&id(1));
+        assert_eq!(
+            evidence.iter().filter(|seen| seen.text.contains(why)).count(),
+            1,
+            "{evidence:?}"
+        );
+    }
+}
+
 /// The accepting end decides last, so the dialling end has a link for a moment before it is refused.
 #[test]
 fn a_refused_node_says_why_in_its_peers_and_its_status() {
