@@ -181,16 +181,16 @@ impl Client {
         let addr = self.daemon.addr;
         let failed = |error: std::io::Error| self.silent(&Error::Io(error));
         let mut socket = connect(&self.daemon, Some(ASK_TIMEOUT)).map_err(failed)?;
-        socket.set_read_timeout(Some(ASK_TIMEOUT)).map_err(failed)?;
         let path = format!("/api/v1/tunnel/{}?framed=true", encoded(to));
         let auth = self.bearer();
         write!(socket, "CONNECT {path} HTTP/1.1\r\nhost: {addr}\r\nauthorization: {auth}\r\n\r\n")
             .map_err(failed)?;
-        let (status, length) = read_head(&mut socket, "content-length").map_err(failed)?;
+        let (status, length) =
+            read_head(&mut socket, "content-length", Some(ASK_TIMEOUT)).map_err(failed)?;
         if status == 101 {
-            socket.set_read_timeout(None).map_err(failed)?;
             return Ok(socket);
         }
+        socket.set_read_timeout(Some(ASK_TIMEOUT)).map_err(failed)?;
         let mut body = String::new();
         socket.take(length.parse().unwrap_or(0)).read_to_string(&mut body).map_err(failed)?;
         Err(CliError::from_daemon(parse::<ErrorBody>(&body)?.error))

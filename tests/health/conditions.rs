@@ -324,10 +324,10 @@ fn expired_message(lab: &mut Lab) {
 /// A card has no room for a report.
 fn no_report(lab: &mut Lab) {
     let hosts =
-        ["a", "b"].map(|letter| format!("{}invalid:8100", (letter.repeat(56) + ".").repeat(4)));
+        ["a", "b"].map(|letter| format!("{}invalid:8100", (letter.repeat(60) + ".").repeat(4)));
     lab.nas
         .start_with(|setup| setup.set(&format!("network.controller.listen.advertise={hosts:?}")));
-    let tags = Vec::from_iter((10..26).map(|number| format!("t{number}={}", "x".repeat(18))));
+    let tags = Vec::from_iter((10..26).map(|number| format!("t{number}={}", "x".repeat(20))));
     lab.nas.tell(&format!("tag {}", tags.join(" ")));
     lab.check_on("laptop", "nas");
     assert_eq!(lab.laptop.exit("status nas --check"), Some(1));

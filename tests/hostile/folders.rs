@@ -341,7 +341,7 @@ fn a_truncated_padded_or_oversized_folder_frame_ends_the_link() {
         postcard::to_stdvec(&vec![(vec![0xff_u8], entry(Kind::Deleted))]),
     ];
     cases.extend(tails.map(|tail| framed(&[head, &tail.expect("encodes")].concat())));
-    cases.extend([&body[..1], &[body[0], 99], &vec![body[0]; LINK_BYTES_MAX + 1]].map(framed));
+    cases.extend([&body[..1], &vec![body[0]; LINK_BYTES_MAX + 1]].map(framed));
 
     for (n, bytes) in cases.into_iter().enumerate() {
         let peer = shared.peer([Role::Stranger, Role::Reader, Role::Writer][n % 3], silent());

@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::TcpStream;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use kith_api::proof::{self, CHALLENGE_HEADER, PROOF_HEADER};
 use kith_store::lock_holder::lock_holder;
@@ -37,10 +37,8 @@ pub fn connect(daemon: &Daemon, timeout: Option<Duration>) -> io::Result<TcpStre
     let challenge = proof::challenge(token)?;
     let request =
         format!("GET /healthz HTTP/1.1\r\nhost: {addr}\r\n{CHALLENGE_HEADER}: {challenge}\r\n\r\n");
-    socket.set_read_timeout(timeout)?;
     socket.write_all(request.as_bytes())?;
-    let (status, shown) = read_head(&mut socket, PROOF_HEADER)?;
-    socket.set_read_timeout(None)?;
+    let (status, shown) = read_head(&mut socket, PROOF_HEADER, timeout)?;
     let ends = proof::ends(socket.local_addr()?, *addr);
     match (proof::proven_ends(token, &challenge, &shown), dir) {
         (Some(proven), Some(_)) if proven == ends => Ok(socket),
@@ -53,12 +51,28 @@ pub fn connect(daemon: &Daemon, timeout: Option<Duration>) -> io::Result<TcpStre
 
 /// Reads the head of an HTTP answer and nothing behind it. Returns the status, and the value of one
 /// header, which is empty if the header is missing.
-pub fn read_head(socket: &mut impl Read, header: &str) -> io::Result<(u16, String)> {
+pub fn read_head(
+    socket: &mut TcpStream,
+    header: &str,
+    timeout: Option<Duration>,
+) -> io::Result<(u16, String)> {
+    let deadline = timeout.map(|timeout| Instant::now() + timeout);
     let (mut head, mut byte) = (Vec::new(), [0]);
     while !head.ends_with(b"\r\n\r\n") && head.len() < HEAD_BYTES_MAX {
-        socket.read_exact(&mut byte)?;
-        head.extend(byte);
+        // A socket's timeout begins again with each byte, and after each signal.
+        let left = deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
+        if left == Some(Duration::ZERO) {
+            return Err(ErrorKind::TimedOut.into());
+        }
+        socket.set_read_timeout(left)?;
+        match socket.read(&mut byte) {
+            Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
+            Ok(_) => head.extend(byte),
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
     }
+    socket.set_read_timeout(None)?;
     let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
     let mut response = httparse::Response::new(&mut headers);
     let (Ok(httparse::Status::Complete(_)), Some(status)) = (response.parse(&head), response.code)

@@ -1,7 +1,7 @@
 //! A device's health, as words among the tags of its card.
 //!
 //! The card signs the report, and the directory stores it and passes it on.
-//! Any caller sees a card, so each word is encrypted: with the key of its folder, or else with that
+//! Cards are passed on, so each word is encrypted: with the key of its folder, or else with that
 //! of the network. The first word counts the others, so a reader knows if some did not fit.
 
 use std::collections::BTreeMap;
