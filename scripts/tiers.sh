@@ -6,6 +6,9 @@
 # shellcheck disable=SC2154 # steps.sh sets step_files
 
 SYSTEM_TESTS=::system_
+# The test programs beside the unit tests. The step `tiers` finds one that is missing here.
+PROGRAMS=(--test integration --test golden --test replicas)
+SIMULATORS=(--test '*sim')
 # Every wait in a test has its own deadline. This one ends a test program that hangs all the same.
 TIME_LIMIT='timeout --foreground --verbose 1h'
 
@@ -34,13 +37,13 @@ quick_tests() {
 }
 
 # Leaves the optimised daemon as debug/kith.
-build_optimised() { cargo test-optimised --locked --no-run --test '*'; }
+build_optimised() { cargo test-optimised --locked --no-run "${PROGRAMS[@]}" "${SIMULATORS[@]}"; }
 
 # Unit tests use the default build, and the other test programs the optimised cores. Both run, also after a failure.
 ignored_tests() { # FILTER...
     local code=0
     run_tests test --lib -- --ignored "$@" || code=$?
-    run_tests test-optimised --test '*' -- --ignored "$@" || code=$?
+    run_tests test-optimised "${PROGRAMS[@]}" -- --ignored "$@" || code=$?
     return "$code"
 }
 
@@ -51,17 +54,17 @@ system_tests() {
     ignored_tests "$SYSTEM_TESTS"
 }
 
-# The slow tests run one seed of each simulation.
 long_simulations() {
-    KITH_SIM_PERCENT=${KITH_SIM_PERCENT:-25} run_tests test-optimised --test '*sim' -- --include-ignored
+    KITH_SIM_PERCENT=${KITH_SIM_PERCENT:-25} run_tests test-optimised "${SIMULATORS[@]}" -- --include-ignored
 }
 
-# A test is in no tier if its file is not compiled.
-all_tests_are_compiled() {
+# A test is in no tier if its file is not compiled, or its program is not selected.
+all_tests_have_a_tier() {
     local listed missing
-    listed=$(cargo test --locked --quiet -- --list | sed -nE 's/^(.*::)?(.*): test$/\2/p') &&
+    listed=$(cargo test --locked --quiet --lib "${PROGRAMS[@]}" "${SIMULATORS[@]}" -- --list |
+        sed -nE 's/^(.*::)?(.*): test$/\2/p') &&
         missing=$(written_tests | not_in "$listed") || return
-    [[ -z $missing ]] || { warn "these tests are not compiled: $missing" && return 1; }
+    [[ -z $missing ]] || { warn "these tests are in no tier: $missing" && return 1; }
 }
 
 not_in() { sort -u | comm -23 - <(say "$1" | sort -u); } # LINES
@@ -83,4 +86,4 @@ tests_share_the_build() {
 
 features() { cargo tree --locked "$@" --prefix none --format '{p} {f}' | sed 's/ (\*)$//'; } # ARGUMENT...
 
-tiers() { all_tests_are_compiled && tests_share_the_build; }
+tiers() { all_tests_have_a_tier && tests_share_the_build; }

@@ -74,9 +74,9 @@ fn a_failed_unit_test_fails_the_step_and_the_other_programs_still_run() {
 
 #[test]
 fn a_test_that_is_not_compiled_is_found() {
-    assert_eq!(with_cargo("echo 'one::long: test'", "all_tests_are_compiled").code, Some(0));
-    let done = with_cargo("echo 'one::other: test'", "all_tests_are_compiled");
-    assert!(done.code == Some(1) && done.stderr.contains("not compiled: long"), "{done:?}");
+    assert_eq!(with_cargo("echo 'one::long: test'", "all_tests_have_a_tier").code, Some(0));
+    let done = with_cargo("echo 'one::other: test'", "all_tests_have_a_tier");
+    assert!(done.code == Some(1) && done.stderr.contains("in no tier: long"), "{done:?}");
 }
 
 #[test]

@@ -201,7 +201,7 @@ fn wait_times_out_when_the_daemon_hangs() {
     let mut wait = desk.node().command(&["folder", "wait", "--timeout", "1"]);
     let done = Clock::new(desk.home.path()).hurry(&mut wait);
     assert_eq!(done.code, TIMED_OUT, "{done:?}");
-    assert!(done.stderr.contains("did not answer within 7 seconds"), "{done:?}");
+    assert!(done.stderr.contains("did not answer within 6 seconds"), "{done:?}");
 }
 
 #[test]

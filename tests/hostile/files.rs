@@ -508,7 +508,7 @@ async fn a_taker_that_does_not_read_holds_up_nobody() {
     let mut first = vec![0; 5];
     let taker = &mut takers[0];
     if taker.stream.read_exact(&mut first).await.is_ok() {
-        assert!(matches!(first[4], ..=7 | 13), "a frame of the mesh or a file, or its address");
+        assert!(matches!(first[4], 1..=7 | 13), "a frame of the mesh or a file, or its address");
     }
     drop(takers);
     target.assert_unharmed();
