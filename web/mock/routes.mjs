@@ -105,7 +105,7 @@ export async function answer(world, method, path, asked, query) {
     }
     if (path === "folders/restore") {
       world.trash = world.trash.filter((file) => file.path !== asked.path);
-      return [200, { replaced_ms: 0, restored: 1, bytes: 2400, files: [version(1)], replaced: 1, undo_ms: asked.dry_run ? null : Date.now() }];
+      return [200, { replaced_ms: 0, restored: 1, bytes: 2400, files: [version(1)], replaced: 1, deleted: 0, deleted_paths: [], edited: 0, edited_paths: [], unchanged: 0, approximate: 0, failed: 0, failures: [], unasked: [], undated: [], undo_ms: asked.dry_run ? null : Date.now() }];
     }
     if (path === "folders/ignore") return [200, { text: asked.text, state: "1" }];
     if (path === "folders/resolve") {
@@ -130,7 +130,7 @@ export async function answer(world, method, path, asked, query) {
       asked.path = asked.path.replace(/^~\//, "/home/alice/");
       if (!asked.path.startsWith("/")) return [400, failure("usage", "cannot read the request", `the path "${asked.path}" is not absolute`, "send the whole path, from the root")];
       const name = asked.path.split("/").at(-1);
-      const folder = { ...world.folders[0], name, path: asked.path, state: asked.ticket ? "syncing" : "scanning", wanted: asked.ticket ? 12 : 0, files: 0, bytes: 0, conflicts: 0, receive_only: asked.receive_only };
+      const folder = { ...world.plainFolder, name, path: asked.path, state: asked.ticket ? "syncing" : "scanning", wanted: asked.ticket ? 12 : 0, files: 0, bytes: 0, conflicts: 0, receive_only: asked.receive_only };
       world.folders.push(folder);
       return [200, { ticket: asked.ticket ?? folderTicketOf(name) }];
     }

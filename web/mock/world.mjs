@@ -144,6 +144,7 @@ export class World {
     const history = { versions: 0, bytes: 0, max_bytes: 10_737_418_240, fills_disk: false };
     const defaults = { ...Object.fromEntries(lists.map((name) => [name, []])), received: complete, history, failing: 0, local_changes: 0, paused: false, confirm_deletes: false, gitignore: false, ignore_litter: false, on_demand: false };
     const shared = (name, more) => ({ name, path: `/home/alice/${name}`, state: "up_to_date", receive_only: false, files: 1204, bytes: 325_058_560, wanted: 0, conflicts: 0, with: [bob, carol].filter(Boolean).map((id) => ({ id, label: this.nodes.get(id).label })), changed_ms: Date.now() - 200_000, problem: null, safety, ...defaults, ...more });
+    this.plainFolder = shared("new");
     this.folders = [
       shared("notes", { conflicts: 1, left_out: ["old\nlist.txt: its name cannot be shared: it has a control character in it (U+000A)"] }),
       shared("photos", { state: "syncing", wanted: 20_380, files: 61_204, bytes: 214_748_364_800, problem: "2026/a:b.jpg: this disk does not take the name", waiting: ["2026/a:b.jpg: this disk does not take the name", "2026/c:d.jpg: this disk does not take the name"] }),
