@@ -259,8 +259,8 @@ async fn either_end(
 }
 
 impl Session {
-    /// Sends this node's hello, and reads the peer's. An end that does not permit the other sends no
-    /// introduction.
+    /// Sends this node's hello, and reads the peer's. An end that does not permit the other sends
+    /// no introduction.
     pub async fn exchange_hellos(
         &mut self,
         ours: Option<&Introduction>,

@@ -107,8 +107,9 @@ impl FolderPeer {
         self.thread.as_ref().is_none_or(JoinHandle::is_finished)
     }
 
-    /// Requests a part of a file. Returns whatever content the node sends, or none if it refuses. A request
-    /// that is not urgent must get the same answer, and the parts of a delta transfer the same access.
+    /// Requests a part of a file. Returns whatever content the node sends, or none if it refuses. A
+    /// request that is not urgent must get the same answer, and the parts of a delta transfer the
+    /// same access.
     pub fn ask(
         &mut self,
         folder: FolderId,

@@ -70,7 +70,8 @@ pub enum FolderFrame {
     /// The answer to `Entries`.
     Taken { folder: FolderId, number: u32 },
     /// Requests parts of files. The answer is their bytes in blocks, one part after the other, so
-    /// that they are compressed together. If any part cannot be given, the whole request is refused.
+    /// that they are compressed together. If any part cannot be given, the whole request is
+    /// refused.
     Ask {
         request: u64,
         folder: FolderId,

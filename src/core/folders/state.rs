@@ -167,7 +167,8 @@ pub struct MemberRecord {
     pub presence: Presence,
     /// Whether it has left the folder.
     pub left: bool,
-    /// Whether it was last seen with version 0.2, which reported neither its backlog nor exclusions.
+    /// Whether it was last seen with version 0.2, which reported neither its backlog nor
+    /// exclusions.
     pub legacy: bool,
     /// Whether it excludes paths.
     pub partial: bool,

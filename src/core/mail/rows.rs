@@ -168,7 +168,8 @@ pub struct KeptToken {
 }
 
 impl KeptToken {
-    /// The tokens of fetched letters are saved like empty letters for a reader with this id. No node has this id.
+    /// The tokens of fetched letters are saved like empty letters for a reader with this id. No
+    /// node has this id.
     pub const FETCHED: NodeId = NodeId([0xfe; 32]);
 }
 
@@ -182,7 +183,8 @@ pub struct Withdrawal {
 }
 
 impl Withdrawal {
-    /// Withdrawals are saved like letters that are kept for a reader with this id. No node has this id.
+    /// Withdrawals are saved like letters that are kept for a reader with this id. No node has this
+    /// id.
     pub const READER: NodeId = NodeId([0xff; 32]);
 
     /// Converts the withdrawal to a kept letter, the form in which it is saved.

@@ -1,8 +1,8 @@
 //! Which devices are encrypted replicas, and of which folders.
 //!
-//! A replica is excluded from its folder with the highest serial, so no statement can give it a role again. Its three public keys
-//! are stored as [`Statement::Folder`]s that restrict nothing: a tag stands in place of the
-//! folder, and the key in place of the node.
+//! A replica is excluded from its folder with the highest serial, so no statement can give it a
+//! role again. Its three public keys are stored as [`Statement::Folder`]s that restrict nothing: a
+//! tag stands in place of the folder, and the key in place of the node.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

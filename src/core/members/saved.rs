@@ -63,7 +63,8 @@ pub struct SavedMembers {
     pub invitations: Vec<Issued>,
     /// What was last seen of each member.
     pub contacts: BTreeMap<NodeId, Contact>,
-    /// When this node was away. The store appends them to the other fields, because files of 0.3 lack them.
+    /// When this node was away. The store appends them to the other fields, because files of 0.3
+    /// lack them.
     #[serde(skip)]
     pub absences: Absences,
 }

@@ -64,8 +64,8 @@ impl Members {
         self.list.as_ref().map(MemberList::summary)
     }
 
-    /// The statements to send to a node with this summary. A node that is not a member learns only of
-    /// its removal.
+    /// The statements to send to a node with this summary. A node that is not a member learns only
+    /// of its removal.
     pub fn statements_for(&self, peer: NodeId, theirs: &Summary) -> Vec<MemberFrame> {
         let Some(list) = self.list.as_ref().filter(|list| list.id() == theirs.list) else {
             return Vec::new();

@@ -113,8 +113,8 @@ impl Card {
         *self == resigned && self.ver.epoch == other.ver.epoch && tags(self).eq(tags(other))
     }
 
-    /// Whether the node is in low-power mode. A link saves power if either end is. While a new card is
-    /// on its way the ends may disagree, which only costs heartbeats.
+    /// Whether the node is in low-power mode. A link saves power if either end is. While a new card
+    /// is on its way the ends may disagree, which only costs heartbeats.
     pub fn is_low_power(&self) -> bool {
         self.has_word(LOW_POWER)
     }

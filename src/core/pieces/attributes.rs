@@ -2,8 +2,8 @@
 //!
 //! Attributes are not part of the manifest. So the same content always has the same [`FileId`](super::FileId), and
 //! every node that has the content can serve pieces of it. A peer sends the attributes directly after the manifest. A
-//! [`Ticket`](super::ticket::Ticket) has their hash and length ([`AttributesId`]). A node that has only a file id
-//! gets the content without attributes.
+//! [`Ticket`](super::ticket::Ticket) has their hash and length ([`AttributesId`]). A node that has
+//! only a file id gets the content without attributes.
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};

@@ -56,9 +56,10 @@ pub struct Hints {
 
 /// The fields of a ticket, as they are encoded.
 ///
-/// Released tickets have only these fields. So the attributes are encoded as one more holder. The id of this holder is
-/// the hash of the attributes. Its address leads nowhere: it contains the length of the attributes, and the port is 0.
-/// The sender of a private file is the last holder, at [`PRIVATE`].
+/// Released tickets have only these fields. So the attributes are encoded as one more holder. The
+/// id of this holder is the hash of the attributes. Its address leads nowhere: it contains the
+/// length of the attributes, and the port is 0. The sender of a private file is the last holder, at
+/// [`PRIVATE`].
 #[derive(Serialize, Deserialize)]
 struct Fields {
     file: FileId,

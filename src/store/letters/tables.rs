@@ -197,7 +197,8 @@ pub(super) fn ordered(
     Ok(InLetter { order, ..letter })
 }
 
-/// Appends a letter's order to a value of [`IN_WITH`] or [`OUT_WITH`], unless it is the time of writing.
+/// Appends a letter's order to a value of [`IN_WITH`] or [`OUT_WITH`], unless it is the time of
+/// writing.
 pub(super) fn with_order(value: &[u8], order: u64, created_ms: u64) -> Vec<u8> {
     let order = (order != created_ms).then(|| order.to_be_bytes());
     value.iter().copied().chain(order.into_iter().flatten()).collect()

@@ -22,8 +22,8 @@ use crate::member::{Member, Outlook, Stamps};
 use crate::outbox::FRESH_MAX;
 use crate::status::Presence;
 
-/// While this many wants are under way, further entries are dropped, and requested again later. Only many members at once
-/// send that many.
+/// While this many wants are under way, further entries are dropped, and requested again later.
+/// Only many members at once send that many.
 pub const WANTS_MAX: usize = 1 << 17;
 /// A message with at most this many entries is taken for a single edit. Its files go first, and are not bundled.
 const EDIT_MAX: usize = 16;

@@ -283,8 +283,9 @@ impl<'a> FolderView<'a> {
         !self.is_excluded(id) && !self.access.is_held(id) && !self.distrusts(id)
     }
 
-    /// Whether a node is an encrypted replica, which neither the user nor a writer has let into this
-    /// folder. The ticket alone does not let it in, because it may have made the ticket itself.
+    /// Whether a node is an encrypted replica, which neither the user nor a writer has let into
+    /// this folder. The ticket alone does not let it in, because it may have made the ticket
+    /// itself.
     pub fn distrusts(&self, id: &NodeId) -> bool {
         self.access.is_replica(id)
             && !self.knows(id)

@@ -31,7 +31,8 @@ const LAST_BOOT: Duration = Duration::from_secs(10);
 pub(super) struct CardContent {
     pub(super) addrs: Vec<SocketAddr>,
     pub(super) keys: Blob<CARD_KEYS_BYTES_MAX>,
-    /// Tags that name successors of other nodes. The node's own words are added when the card is signed.
+    /// Tags that name successors of other nodes. The node's own words are added when the card is
+    /// signed.
     pub(super) tags: Text<1024>,
     /// Tags about the member list.
     pub(super) member_tags: Text<1024>,
@@ -241,7 +242,8 @@ mod tests {
         let card = signed.card().expect("a card");
         assert!(card.has_word("heir=a:b") && card.has_word("health=a"));
         assert_eq!(Tags::of(card), own.card.user_tags, "a report displaces nothing");
-        // The longest list of successors (see `peers::successors`) leaves room for the node's own words.
+        // The longest list of successors (see `peers::successors`) leaves room for the node's own
+        // words.
         own.card.tags = Text::new("h".repeat(944)).expect("fits");
         let signed = own.sign_card(0);
         assert!(signed.card().expect("a card").has_word(CARRIES));

@@ -131,7 +131,8 @@ impl LocalFiles {
     }
 
     /// A file as a peer may see it. For a peer outside of its audience, the file does not exist. An
-    /// encrypted replica is not part of the public: it may learn the ids of files from announcements.
+    /// encrypted replica is not part of the public: it may learn the ids of files from
+    /// announcements.
     pub(super) fn get_for(&self, peer: &NodeId, file: &FileId) -> Option<&LocalFile> {
         let local = self.files.get(file).filter(|local| local.audience.admits(peer))?;
         (!local.audience.is_public() || !self.access.is_replica(peer)).then_some(local)

@@ -36,8 +36,8 @@ const ROWS: Table = TableDefinition::new("folders.rows.1");
 const CONTENTS: Table = TableDefinition::new("folders.contents.1");
 /// Key: the hash of a content with several pieces. Value: the hashes of these pieces. This is a cache.
 const LISTS: Table = TableDefinition::new("folders.lists.1");
-/// Key: the id of another node that may change the folder, or the id and [`READER`] for one that may not. The value is
-/// empty.
+/// Key: the id of another node that may change the folder, or the id and [`READER`] for one that
+/// may not. The value is empty.
 const MEMBERS: Table = TableDefinition::new("folders.members.1");
 const READER: &[u8] = b"r";
 /// Key: an [`Item`].

@@ -182,7 +182,8 @@ fn the_root_rules_that_a_release_has_saved_in_a_code_page_stop_the_folder_and_st
     let why = "its line 1 is not UTF-8; save it as UTF-8";
     assert_eq!(inspect(&bench).err(), Some(StopReason::Rules(why.into())));
 
-    // A rule file that goes missing publishes nothing, also after its text has moved to the other item.
+    // A rule file that goes missing publishes nothing, also after its text has moved to the other
+    // item.
     std::fs::remove_file(root.join(".kithignore")).unwrap();
     assert!(inspect(&bench).unwrap().1.filter.ignores("Schlüssel", false));
     let bench = bench.restart();
