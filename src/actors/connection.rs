@@ -207,13 +207,13 @@ async fn linked(
     if let Some(why) = denial {
         // The registry has recorded the refusal. Its verdict is not sent, because one that it gives
         // under load has the cards of other nodes.
-        session.decline(&[Frame::Bye(ByeFrame { why, cards: List::default() })]).await;
+        session.decline(&[Frame::Bye(ByeFrame::without_cards(why))]).await;
         return ConnectionEnd::Ours;
     }
     match verdict {
         Some(Verdict::Keep) => {}
         Some(Verdict::Introduce(frame)) => {
-            let bye = ByeFrame { why: CloseReason::Surplus, cards: List::default() };
+            let bye = ByeFrame::without_cards(CloseReason::Surplus);
             session.decline(&[Frame::Address(frame), Frame::Bye(bye)]).await;
             return ConnectionEnd::Ours;
         }
@@ -279,7 +279,7 @@ impl Talk<'_> {
             }
         };
         if matches!(how, ConnectionEnd::Broken(_)) {
-            lanes.close(ByeFrame { why: CloseReason::Protocol, cards: Default::default() });
+            lanes.close(ByeFrame::without_cards(CloseReason::Protocol));
             // The link ends either way.
             let _ = tokio::time::timeout(FAREWELL, write).await;
         }

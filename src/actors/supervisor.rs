@@ -315,7 +315,7 @@ impl Supervisor {
 
     fn hang_up(&self, why: CloseReason) {
         for (connection, _) in self.connections.values() {
-            let bye = ByeFrame { why, cards: Default::default() };
+            let bye = ByeFrame::without_cards(why);
             send_unbounded(&to(connection), Hangup { bye });
         }
     }

@@ -434,7 +434,7 @@ impl Link {
     }
 
     pub fn close(&self, why: CloseReason) {
-        self.lanes.close(ByeFrame { why, cards: Default::default() });
+        self.lanes.close(ByeFrame::without_cards(why));
     }
 }
 
@@ -693,7 +693,7 @@ mod tests {
     fn a_closing_link_writes_what_waits_and_then_its_goodbye() {
         let lanes = lanes(1 << 18);
         lanes.send(&gossip()).expect("room");
-        lanes.close(ByeFrame { why: CloseReason::Leaving, cards: List::default() });
+        lanes.close(ByeFrame::without_cards(CloseReason::Leaving));
         assert_eq!(lanes.send(&ASK), Err(SendError::Closed));
         assert!(matches!(lanes.pop(), Some(Some(_))));
         assert!(matches!(lanes.pop(), Some(Some(_))));

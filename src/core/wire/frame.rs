@@ -74,6 +74,13 @@ pub struct ByeFrame {
     pub cards: List<SignedRecord, 32>,
 }
 
+impl ByeFrame {
+    /// Gives the reason, and names no other node.
+    pub fn without_cards(why: CloseReason) -> ByeFrame {
+        ByeFrame { why, cards: List::default() }
+    }
+}
+
 /// All messages on a link, except blocks ([`BlockHeader`]) and bytes of streams ([`stream_data_head`]).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame {

@@ -112,7 +112,7 @@ impl Handshake {
 }
 
 pub(super) fn bye(why: CloseReason) -> Frame {
-    Frame::Bye(ByeFrame { why, cards: Default::default() })
+    Frame::Bye(ByeFrame::without_cards(why))
 }
 
 pub(super) fn unexpected() -> ConnectionEnd {
