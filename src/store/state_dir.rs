@@ -204,7 +204,7 @@ impl StateDir {
     pub fn token(&self) -> Result<String, StateError> {
         let bytes =
             super::random_secret().map_err(|e| StateError::at(&self.path.join(TOKEN), e))?;
-        let token: String = bytes.iter().map(|b| format!("{b:02X}")).collect();
+        let token = data_encoding::HEXUPPER.encode(&bytes);
         match self.write_atomic(TOKEN, token.as_bytes(), 0o600, Durability::Cached) {
             Err(error) if error.takes_no_writes() => {
                 let old = self.read_small(TOKEN).map(|old| old.trim().to_owned());
