@@ -458,6 +458,11 @@ mod tests {
         dials
     }
 
+    /// Ends the first dial with a failure.
+    fn fail(seeds: &mut Seeds, now: Time, how: &ConnectionEnd, rng: &mut SeededRng) {
+        seeds.dial_failed(now, 1, (how, String::new()), false, rng, &mut Vec::new());
+    }
+
     #[test]
     fn a_lonely_node_dials_two_more_seeds_when_the_first_ones_are_silent() {
         let mut seeds = seeds(5);
@@ -497,25 +502,11 @@ mod tests {
         let now = Time::from_ms(10_000);
         seeds.linked(BOB, Some(addr(1)));
         assert_eq!(dial(&mut seeds, alone(now), None), 1);
-        seeds.dial_failed(
-            now,
-            1,
-            (&ConnectionEnd::Refused, String::new()),
-            false,
-            &mut rng,
-            &mut Vec::new(),
-        );
+        fail(&mut seeds, now, &ConnectionEnd::Refused, &mut rng);
         assert_eq!((seeds.problems().count(), seeds.any_refused()), (1, false));
         let later = now + DELAY.1;
         assert_eq!(dial(&mut seeds, alone(later), None), 1);
-        seeds.dial_failed(
-            later,
-            1,
-            (&ConnectionEnd::WrongNetwork, String::new()),
-            false,
-            &mut rng,
-            &mut Vec::new(),
-        );
+        fail(&mut seeds, later, &ConnectionEnd::WrongNetwork, &mut rng);
         assert!(seeds.any_refused());
     }
 
@@ -524,14 +515,7 @@ mod tests {
         let (mut seeds, mut rng) = (seeds(1), SeededRng::new(1));
         let now = Time::from_ms(10_000);
         assert_eq!(dial(&mut seeds, alone(now), None), 1);
-        seeds.dial_failed(
-            now,
-            1,
-            (&ConnectionEnd::Refused, String::new()),
-            false,
-            &mut rng,
-            &mut Vec::new(),
-        );
+        fail(&mut seeds, now, &ConnectionEnd::Refused, &mut rng);
         seeds.linked(BOB, Some(addr(2)));
         assert_eq!(seeds.problems().count(), 1);
         seeds.linked(BOB, Some(addr(1)));
