@@ -56,9 +56,9 @@ use super::program_name::{called, typed};
 
 /// Joins your devices into one private, encrypted network without a server.
 ///
-/// With options but no command, kith runs a daemon in the foreground. A command talks to a daemon on this device: the
-/// one selected by -c and -p, otherwise by KITH_CONTROL (with KITH_TOKEN) or KITH_STATE, otherwise your own. If you have
-/// no node, it is the only one running.
+/// With options but no command, kith runs a daemon in the foreground. A command talks to a daemon
+/// on this device: the one selected by -c and -p, otherwise by KITH_CONTROL (with KITH_TOKEN) or
+/// KITH_STATE, otherwise your own. If you have no node, it is the only one running.
 #[derive(Debug, Parser)]
 #[command(name = "kith", version, verbatim_doc_comment, after_help = EXITS)]
 pub struct Cli {

@@ -318,7 +318,7 @@ mod tests {
         assert_eq!(links.find(&first, "run", now), Some("/a".into()));
         assert_eq!(links.find("", "run", now), None);
         let half = now + LINK_LIFE / 2;
-        assert!(links.find(&first, "run", half).is_some(), "its life begins anew");
+        assert!(links.find(&first, "run", half).is_some(), "each use extends its lifetime");
         assert!(links.find(&first, "run", now + LINK_LIFE).is_some());
         assert!(links.find(&first, "run", now + LINK_LIFE * 3).is_none());
         let first = links.make("/a".into(), "run".into(), now).unwrap();

@@ -45,7 +45,8 @@ pub enum FolderVerb {
         ticket: String,
         /// The local directory; created if missing
         dir: PathBuf,
-        /// Let a device in the ticket read this folder although it is an encrypted replica of another
+        /// Let a device in the ticket read this folder although it is an encrypted replica of
+        /// another
         #[arg(long)]
         plain: bool,
         /// Options of the new folder.
