@@ -8,7 +8,7 @@
 SYSTEM_TESTS=::system_
 # The test programs beside the unit tests. The step `tiers` finds one that is missing here.
 PROGRAMS=(--test integration --test golden --test replicas)
-SIMULATORS=(--test '*sim')
+SIMULATORS=(--test '*sim' --example swarm)
 # Every wait in a test has its own deadline. This one ends a test program that hangs all the same.
 TIME_LIMIT='timeout --foreground --verbose 1h'
 
