@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug, Write};
-use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -67,9 +66,12 @@ pub trait Driver: Sized + Unpin + 'static {
 }
 
 /// An actor around a core. It dereferences to its driver, so the driver's fields can be used directly.
+#[derive(derive_more::Deref, derive_more::DerefMut)]
 pub struct CoreActor<D: Driver> {
     pub core: D::Core,
     pub links: BTreeMap<NodeId, Link>,
+    #[deref]
+    #[deref_mut]
     driver: D,
     clock: Clock,
     cadence: Cadence,
@@ -78,20 +80,6 @@ pub struct CoreActor<D: Driver> {
     tally: Arc<LinkCounters>,
     timer: Option<(Time, SpawnHandle)>,
     lifeline: Lifeline,
-}
-
-impl<D: Driver> Deref for CoreActor<D> {
-    type Target = D;
-
-    fn deref(&self) -> &D {
-        &self.driver
-    }
-}
-
-impl<D: Driver> DerefMut for CoreActor<D> {
-    fn deref_mut(&mut self) -> &mut D {
-        &mut self.driver
-    }
 }
 
 impl<D: Driver> CoreActor<D> {

@@ -175,7 +175,7 @@ impl Driver for TopologyDriver {
         actor.send_card();
         let tally = &actor.ports.shared.counters;
         tally.records_dropped.set(actor.core.dropped_records);
-        tally.tree.set(actor.core.tree_counts());
+        *tally.tree.lock() = actor.core.tree_counts();
     }
 
     fn perform(actor: &mut Topology, effect: Effect, ctx: &mut Context<Topology>) {

@@ -1,10 +1,10 @@
 //! Finds the daemon that a verb addresses.
 
+use std::fs;
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use std::{fmt, fs};
 
 use kith_api::op;
 use kith_settings::{data_dir, known_by, load, process_environment};
@@ -33,7 +33,8 @@ const LISTENS_TIMEOUT: Duration = Duration::from_millis(300);
 /// Maximum size of a file with a token or an address, in bytes.
 const FILE_BYTES_MAX: u64 = 4096;
 
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, derive_more::Debug)]
+#[debug("Daemon({addr})")] // without the token
 pub struct Daemon {
     /// The loopback address of the daemon's control API.
     pub addr: SocketAddr,
@@ -57,13 +58,6 @@ impl Daemon {
 
     fn listens(&self) -> bool {
         !self.has_exited() && TcpStream::connect_timeout(&self.addr, LISTENS_TIMEOUT).is_ok()
-    }
-}
-
-/// Leaves out the token.
-impl fmt::Debug for Daemon {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Daemon({})", self.addr)
     }
 }
 

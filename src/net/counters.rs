@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use kith_core::wire::Lane;
 use kith_mesh::plumtree::PlumtreeCounters;
+use parking_lot::Mutex;
 
 /// A counter that can be read and changed from any thread.
 #[derive(Debug, Default)]
@@ -52,7 +53,7 @@ pub struct LinkCounters {
     /// Records of other nodes that were dropped: they conflicted, exceeded the peer's budget or found no room.
     pub records_dropped: Count,
     /// Counters of the broadcast tree.
-    pub tree: PlumtreeGauges,
+    pub tree: Mutex<PlumtreeCounters>,
     /// Turns of the actors on the main thread. In one turn, an actor handles one event or one timer.
     pub turns: Count,
     /// Turns that took too long and delayed the other actors.
@@ -60,41 +61,6 @@ pub struct LinkCounters {
     pub turns_us: Count,
     /// How often all actors were restarted after a failure.
     pub rebuilds: Count,
-}
-
-/// A copy of [`PlumtreeCounters`] that other threads can read.
-#[derive(Debug, Default)]
-pub struct PlumtreeGauges {
-    /// Broadcasts whose first copy was pushed to this node.
-    pub firsts: Count,
-    /// Pushed broadcasts that this node already had.
-    pub duplicates: Count,
-    /// Sum of the hops of all first copies.
-    pub hops: Count,
-    /// Largest number of hops of a first copy.
-    pub hops_max: Count,
-    /// Requests for broadcasts whose id had arrived, but whose content did not follow in time.
-    pub grafts: Count,
-    /// Links that this node pruned from the tree.
-    pub prunes: Count,
-    /// Broadcast ids that this node sent.
-    pub names: Count,
-    /// Broadcasts and ids dropped for lack of room.
-    pub crowded: Count,
-}
-
-impl PlumtreeGauges {
-    /// Copies the counters of the core.
-    pub fn set(&self, counts: PlumtreeCounters) {
-        self.firsts.set(counts.firsts);
-        self.duplicates.set(counts.duplicates);
-        self.hops.set(counts.hops);
-        self.hops_max.set(u64::from(counts.hops_max));
-        self.grafts.set(counts.grafts);
-        self.prunes.set(counts.prunes);
-        self.names.set(counts.names);
-        self.crowded.set(counts.crowded);
-    }
 }
 
 impl LinkCounters {

@@ -9,7 +9,6 @@
 pub mod buffers;
 pub mod cadence;
 pub mod compressor;
-pub mod counted;
 pub mod counters;
 pub mod discovery;
 mod goodbye;

@@ -38,7 +38,6 @@ pub use self::membership::{Newcomer, RedeemError, Sponsor, Welcome};
 use self::tuning::configure;
 use super::buffers::Buffer;
 use super::cadence::Cadence;
-use super::counted::Counted;
 use super::counters::LinkCounters;
 use super::proof::{Credentials, Role};
 use super::replica::Duplex;
@@ -129,7 +128,7 @@ impl Origin {
 }
 
 /// TLS with byte counters.
-type Encrypted = Stream<Counted<Transport>>;
+type Encrypted = Stream<Transport>;
 
 /// A connection with a peer that has proven the network's secret.
 pub struct Session {
@@ -209,7 +208,7 @@ pub async fn establish(
         Origin::Accepted(socket) => {
             let tcp = TcpStream::from_std(socket).map_err(broken)?;
             let local = configure(&tcp)?;
-            let tcp = Counted::new(Transport::Tcp(tcp), shared.counters.clone());
+            let tcp = Transport::Tcp(tcp, shared.counters.clone());
             let tls = Stream::accept(shared.tls.server(), tcp).await;
             (tls.map_err(|e| tls_error(&e))?, Role::Acceptor, Some(local), 0)
         }
@@ -217,15 +216,14 @@ pub async fn establish(
             if dialled.is_none() {
                 stream.accept();
             }
-            // The links that carry the stream count the bytes already.
-            let stream = Counted::new(Transport::Carried(stream), Arc::default());
+            let stream = Transport::Carried(stream);
             let (tls, role) = either_end(shared, stream, dialled).await?;
             (tls, role, None, 0)
         }
         Origin::Met { port, addr, dialled } => {
             let tcp = meet(port, addr).await?;
             let local = configure(&tcp)?;
-            let tcp = Counted::new(Transport::Tcp(tcp), shared.counters.clone());
+            let tcp = Transport::Tcp(tcp, shared.counters.clone());
             let (tls, role) = either_end(shared, tcp, dialled).await?;
             (tls, role, Some(local), 0)
         }
@@ -248,7 +246,7 @@ pub async fn establish(
 /// connection. If this end takes the dialler's role, `dialled` is the node that must answer.
 async fn either_end(
     shared: &LinkContext,
-    transport: Counted<Transport>,
+    transport: Transport,
     dialled: Option<NodeId>,
 ) -> Result<(Encrypted, Role), ConnectionEnd> {
     let (tls, role) = match dialled {

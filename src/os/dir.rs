@@ -35,17 +35,11 @@ pub struct Dir {
 }
 
 /// The name for an operation, which counts as under way while this lives.
+#[derive(derive_more::Deref)]
 struct Operand<'a> {
+    #[deref(forward)]
     name: Cow<'a, [u8]>,
     _call: Option<Call<'a>>,
-}
-
-impl Deref for Operand<'_> {
-    type Target = [u8];
-
-    fn deref(&self) -> &[u8] {
-        &self.name
-    }
 }
 
 impl From<Dir> for File {

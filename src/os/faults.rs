@@ -1,7 +1,6 @@
 //! Makes file-system operations fail or behave as on another disk, for tests. Every operation
 //! passes here, so this is also where an [`Activity`] counts them.
 
-use std::fmt;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,19 +30,14 @@ pub enum Op {
 }
 
 /// Decides which operations fail with an I/O error. By default none does.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, derive_more::Debug)]
+#[debug("Faults({})", fails.is_some())]
 pub struct Faults {
     fails: Option<Arc<dyn Fn(Op) -> bool + Send + Sync>>,
     quirks: &'static [Quirk],
     activity: Option<Arc<Activity>>,
     /// For [`Quirk::IdsFollowNames`]: a hash of where a file was opened.
     pub(crate) location: u64,
-}
-
-impl fmt::Debug for Faults {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Faults").field(&self.fails.is_some()).finish()
-    }
 }
 
 impl Faults {

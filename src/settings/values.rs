@@ -1,6 +1,5 @@
 //! Value types of settings: durations, the ping period, the secret, the proxy.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -91,8 +90,9 @@ impl From<Period> for PeriodForm {
 pub(super) const REDACTED: &str = "(secret)";
 
 /// A text that is never shown: `Debug` and `Serialize` print `(secret)` instead.
-#[derive(Clone, Default, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Default, PartialEq, Eq, Deserialize, derive_more::Debug, derive_more::From)]
 #[serde(transparent)]
+#[debug("{}", if self.is_empty() { "\"\"" } else { REDACTED })]
 pub struct Secret(String);
 
 impl Secret {
@@ -103,18 +103,6 @@ impl Secret {
 
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
-    }
-}
-
-impl From<String> for Secret {
-    fn from(text: String) -> Secret {
-        Secret(text)
-    }
-}
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(if self.is_empty() { "\"\"" } else { REDACTED })
     }
 }
 

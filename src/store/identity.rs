@@ -1,6 +1,5 @@
 //! The identity of this node: an Ed25519 key and its certificate.
 
-use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -27,19 +26,13 @@ pub const KEY_FILE: &str = "identity.key";
 pub const CERTIFICATE_FILE: &str = "identity.crt";
 
 /// A node's key and certificate. Clones share the key.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("Identity({})", self.id().short())] // never the key
 pub struct Identity {
     pair: Arc<Ed25519KeyPair>,
     key: [u8; 32],
     /// The certificate in DER.
     certificate: Arc<[u8]>,
-}
-
-impl fmt::Debug for Identity {
-    /// Shows the id only, never the key.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Identity({})", self.id().short())
-    }
 }
 
 impl Identity {

@@ -66,7 +66,7 @@ fn link_in(roots: &[PathBuf], known_by: &Path, to: &Path) -> io::Result<()> {
 /// Makes any path usable as part of a file name.
 fn hash(path: &Path) -> String {
     let hash = Sha256::digest(path_bytes(path));
-    hash.iter().take(16).map(|byte| format!("{byte:02x}")).collect()
+    data_encoding::HEXLOWER.encode(&hash[..16])
 }
 
 /// Directories with the control address and token of all linked daemons, or only of those linked with the path

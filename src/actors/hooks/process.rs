@@ -1,7 +1,6 @@
 //! Runs the command of a hook once.
 
 use std::ffi::OsStr;
-use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
@@ -31,14 +30,18 @@ const THROTTLE: Duration = Duration::from_millis(10);
 const PRIVATE_PREFIXES: [&str; 6] =
     ["KITH", "NOTIFY_SOCKET", "WATCHDOG_", "LISTEN_", "JOURNAL_STREAM", "INVOCATION_ID"];
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum RunOutcome {
+    #[display("exit status {_0}")]
     Exited(i32),
     /// This signal killed the command.
+    #[display("killed by signal {_0}")]
     Killed(i32),
     /// The command ran for this long, and was stopped.
+    #[display("timed out after {} s", _0.as_secs_f64())]
     TimedOut(Duration),
     /// The command could not be run, for this reason.
+    #[display("could not run: {_0}")]
     NotRun(String),
 }
 
@@ -54,17 +57,6 @@ impl RunOutcome {
                 None => RunOutcome::Exited(status.code().unwrap_or(-1)),
             },
             Err(error) => RunOutcome::NotRun(error.to_string()),
-        }
-    }
-}
-
-impl fmt::Display for RunOutcome {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            RunOutcome::Exited(code) => write!(f, "exit status {code}"),
-            RunOutcome::Killed(signal) => write!(f, "killed by signal {signal}"),
-            RunOutcome::TimedOut(after) => write!(f, "timed out after {} s", after.as_secs_f64()),
-            RunOutcome::NotRun(why) => write!(f, "could not run: {why}"),
         }
     }
 }

@@ -1,7 +1,5 @@
 //! Error answers of the API: an HTTP status, and a message that says what to do.
 
-use std::fmt;
-
 use actix::MailboxError;
 use actix_web::http::StatusCode;
 use actix_web::http::header::{
@@ -93,7 +91,8 @@ pub struct Refusal {
 }
 
 /// A [`Problem`] with its HTTP status.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{}: {}", .problem.what, .problem.why)]
 pub struct Failure {
     status: StatusCode,
     problem: Box<Problem>,
@@ -271,12 +270,6 @@ impl Failure {
             }
         };
         Failure { status, ..Failure::usage(error.to_string(), remedy) }
-    }
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.problem.what, self.problem.why)
     }
 }
 

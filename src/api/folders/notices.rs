@@ -100,8 +100,9 @@ pub struct FolderNotice {
 }
 
 /// A remedy for a notice.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
+#[display("to {effect}: {command}")]
 pub struct FolderFix {
     /// The route below `folders/` that applies it.
     pub action: FixAction,
@@ -159,12 +160,6 @@ pub enum FixAction {
 impl FolderFix {
     fn destructive(self) -> FolderFix {
         FolderFix { destructive: true, ..self }
-    }
-}
-
-impl std::fmt::Display for FolderFix {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "to {}: {}", self.effect, self.command)
     }
 }
 

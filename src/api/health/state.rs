@@ -1,8 +1,8 @@
 //! What the monitor and the routes share.
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fmt, io};
 
 use kith_folders::replica::keys::SecretKey;
 use kith_health::{Ledger, SavedLedger};
@@ -19,6 +19,8 @@ use super::gather::SentMessages;
 const SAVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The state behind the list of problems. It outlives restarts of the actors.
+#[derive(derive_more::Debug)]
+#[debug("HealthState")]
 pub struct HealthState {
     ledger: Mutex<Ledger>,
     file: HealthFile,
@@ -32,12 +34,6 @@ pub struct HealthState {
     pub(super) disks: Mutex<DiskWatches>,
     pub(super) free_bytes: Mutex<Option<u64>>,
     pub settings: watch::Sender<HealthSettings>,
-}
-
-impl fmt::Debug for HealthState {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("HealthState").finish_non_exhaustive()
-    }
 }
 
 impl HealthState {

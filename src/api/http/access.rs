@@ -1,6 +1,5 @@
 //! The token, and the other checks that a request must pass.
 
-use std::fmt;
 use std::net::SocketAddr;
 
 use actix_web::HttpRequest;
@@ -11,7 +10,8 @@ use subtle::ConstantTimeEq;
 const HTTP_PORT: u16 = 80;
 
 /// The secret that callers must send. Never printed.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("Token(redacted)")]
 pub struct Token(String);
 
 impl Token {
@@ -28,12 +28,6 @@ impl Token {
     /// Answers a command's challenge; see [`super::proof`].
     pub(super) fn prove(&self, challenge: &str, ends: &str) -> Option<String> {
         super::proof::prove(&self.0, challenge, ends)
-    }
-}
-
-impl fmt::Debug for Token {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Token(redacted)")
     }
 }
 

@@ -2,9 +2,10 @@
 
 use kith_actors::messages::{LinkPhase, PeerRow};
 use kith_core::wire::Lane;
+use kith_mesh::plumtree::PlumtreeCounters;
 use kith_mesh::record::Direction;
 use kith_mesh::view::{NodeState, View};
-use kith_net::counters::{ByLane, LinkCounters, PlumtreeGauges};
+use kith_net::counters::{ByLane, LinkCounters};
 use kith_text::escape;
 
 use super::sheet::{CounterFamily, Labels, MetricSheet, bytes, one, plain, seconds, several};
@@ -192,26 +193,25 @@ fn traffic(sheet: &mut MetricSheet, tally: &LinkCounters) {
     sheet.counter(bytes("carried", "Bytes relayed for other nodes"), tally.carried_bytes.now());
     let about = "Rejected node records: conflicting, over a peer's budget, or over capacity";
     sheet.counter(plain("records_dropped", about), tally.records_dropped.now());
-    tree(sheet, &tally.tree);
+    tree(sheet, *tally.tree.lock());
 }
 
 /// Adds the metrics of the broadcast tree, which large networks use to spread records.
-fn tree(sheet: &mut MetricSheet, tree: &PlumtreeGauges) {
+fn tree(sheet: &mut MetricSheet, tree: PlumtreeCounters) {
     let arrival = |word: &str| vec![("arrival", word.to_owned())];
     let about = "Gossip messages pushed by neighbors, by whether they were duplicates";
-    let both =
-        [(arrival("first"), tree.firsts.now()), (arrival("duplicate"), tree.duplicates.now())];
+    let both = [(arrival("first"), tree.firsts), (arrival("duplicate"), tree.duplicates)];
     sheet.counters_of(plain("news_pushed", about), both);
     let about = "Total hops travelled by new gossip messages";
-    sheet.counter(plain("news_hops", about), tree.hops.now());
+    sheet.counter(plain("news_hops", about), tree.hops);
     let about = "Most hops travelled by one gossip message";
-    sheet.gauge(plain("news_hops_max", about), tree.hops_max.now() as f64);
+    sheet.gauge(plain("news_hops_max", about), tree.hops_max.into());
     let about = "Gossip ids announced to neighbors instead of the full message";
-    sheet.counter(plain("news_named", about), tree.names.now());
+    sheet.counter(plain("news_named", about), tree.names);
     let about = "Gossip messages requested because they were announced but not received";
-    sheet.counter(plain("news_grafted", about), tree.grafts.now());
+    sheet.counter(plain("news_grafted", about), tree.grafts);
     let about = "Links pruned from the broadcast tree because they delivered duplicates";
-    sheet.counter(plain("news_links_pruned", about), tree.prunes.now());
+    sheet.counter(plain("news_links_pruned", about), tree.prunes);
     let about = "Gossip messages and ids dropped over capacity or quota, and left to anti-entropy";
-    sheet.counter(plain("news_crowded", about), tree.crowded.now());
+    sheet.counter(plain("news_crowded", about), tree.crowded);
 }

@@ -40,17 +40,13 @@ const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// Maximum number of addresses of one host name that are tried.
 const ADDRS_PER_NAME: usize = 4;
 
+#[derive(derive_more::From)]
 pub enum Failure {
     /// No member gave a final answer.
     Unreachable { reasons: Vec<String>, remedy: String },
     /// Trying again would not help.
+    #[from]
     Final(CliError),
-}
-
-impl From<CliError> for Failure {
-    fn from(error: CliError) -> Failure {
-        Failure::Final(error)
-    }
 }
 
 impl From<Failure> for CliError {

@@ -8,9 +8,10 @@ use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 const FILTER_CHARS_MAX: usize = 64;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Panel {
     /// The other nodes.
+    #[default]
     Peers,
     /// Shares and downloads.
     Transfers,
@@ -73,7 +74,7 @@ impl Sort {
 }
 
 /// The state of the user interface.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Screen {
     pub focus: Panel,
     /// Whether the focused panel fills the screen.
@@ -97,21 +98,6 @@ struct Scrolled {
     page: usize,
     /// The number of the newest log line. When the log grows, `rows` grows as well, so the same lines stay visible.
     newest: u64,
-}
-
-impl Default for Screen {
-    fn default() -> Screen {
-        Screen {
-            focus: Panel::Peers,
-            alone: false,
-            sort: Sort::default(),
-            filter: String::new(),
-            typing: false,
-            help: false,
-            paused: false,
-            scrolled: Default::default(),
-        }
-    }
 }
 
 impl Screen {

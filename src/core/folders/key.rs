@@ -10,14 +10,11 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 /// The id of a folder on the wire. It is a hash of the key, so it tells nothing to nodes that have no ticket.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Debug,
+)]
+#[debug("FolderId({:02x}{:02x})", _0[0], _0[1])]
 pub struct FolderId(pub [u8; 16]);
-
-impl fmt::Debug for FolderId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "FolderId({:02x}{:02x})", self.0[0], self.0[1])
-    }
-}
 
 /// The secret of a folder.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

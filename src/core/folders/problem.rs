@@ -191,20 +191,6 @@ impl fmt::Display for FolderProblem {
     }
 }
 
-impl fmt::Display for StopReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            StopReason::RootMissing => {
-                f.write_str("its directory is missing: it was moved, emptied or unmounted")
-            }
-            StopReason::Rules(why) => {
-                write!(f, "its ignore rules (.kithignore) cannot be read: {why}")
-            }
-            StopReason::Disk(why) => write!(f, "it cannot be read: {why}"),
-        }
-    }
-}
-
 impl fmt::Display for HeldDirectory {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let place = if self.path.is_empty() { "the folder" } else { &self.path };

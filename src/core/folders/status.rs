@@ -131,14 +131,17 @@ impl FolderRow {
 }
 
 /// Why a folder has stopped. A stopped folder publishes and applies nothing, and resumes when the cause is gone.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum StopReason {
     /// The root or its marker is missing: it was moved, removed or unmounted. `folder move` points the folder at its
     /// new place, `folder revert` downloads it again, and `folder confirm` deletes its files everywhere.
+    #[display("its directory is missing: it was moved, emptied or unmounted")]
     RootMissing,
     /// `.kithignore` exists but cannot be read, for this reason.
+    #[display("its ignore rules (.kithignore) cannot be read: {_0}")]
     Rules(String),
     /// The root or the index cannot be read, for this reason.
+    #[display("it cannot be read: {_0}")]
     Disk(String),
 }
 

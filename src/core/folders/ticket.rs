@@ -1,21 +1,18 @@
 //! The line of text with which another node joins a folder.
 //!
-//! A ticket is `kithfolder1`, followed by lower-case base32 (RFC 4648, no padding) of two things: the postcard encoding
-//! of [`FolderTicket`], and the first 4 bytes of the SHA-256 of this encoding. Upper case is accepted as well. Blanks
+//! A ticket is `kithfolder1`, followed by [`FolderTicket`] as [`checked_text`]. Upper case is accepted as well. Blanks
 //! and quotes that were added by pasting are ignored.
 
-use std::fmt;
 use std::net::SocketAddr;
 use std::str::FromStr;
 
-use data_encoding::BASE32_NOPAD;
 use kith_base::text::program::PROGRAM;
 use kith_base::text::typed::joined;
 use kith_base::wire::bounded::{List, Text};
 use kith_mesh::NodeId;
+use kith_mesh::checked_text::{self, Unreadable};
 use kith_pieces::names::{NAME_BYTES_MAX, check_name};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use super::key::FolderKey;
 
@@ -25,12 +22,12 @@ pub const HINTS_MAX: usize = 3;
 const KIND: &str = "kithfolder";
 /// The version of tickets that this program writes and reads.
 const VERSION: char = '1';
-const CHECK_BYTES: usize = 4;
 /// Maximum length of a ticket, characters. Even a ticket with the longest name and three IPv6 addresses is shorter.
 const CHARS_MAX: usize = 1_024;
 
 /// The right to take part in a folder.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
+#[display("{KIND}{VERSION}{}", checked_text::encode(self))]
 pub struct FolderTicket {
     pub key: FolderKey,
     /// The name that the folder has on the node that made the ticket.
@@ -64,14 +61,6 @@ impl FolderTicket {
     }
 }
 
-impl fmt::Display for FolderTicket {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut bytes = postcard::to_stdvec(self).expect("plain data always encodes");
-        bytes.extend(check(&bytes));
-        write!(f, "{KIND}{VERSION}{}", BASE32_NOPAD.encode(&bytes).to_ascii_lowercase())
-    }
-}
-
 impl FromStr for FolderTicket {
     type Err = BadFolderTicket;
 
@@ -85,22 +74,12 @@ impl FromStr for FolderTicket {
         if text.len() > CHARS_MAX {
             return Err(BadFolderTicket::TooLong);
         }
-        let bytes = BASE32_NOPAD.decode(body.to_ascii_uppercase().as_bytes());
-        let bytes = bytes.map_err(|_| BadFolderTicket::Checksum)?;
-        let (content, found) = bytes.split_last_chunk().ok_or(BadFolderTicket::Checksum)?;
-        if check(content) != *found {
-            return Err(BadFolderTicket::Checksum);
-        }
-        match postcard::take_from_bytes::<FolderTicket>(content) {
-            Ok((ticket, [])) if check_name(&ticket.name).is_ok() => Ok(ticket),
-            _ => Err(BadFolderTicket::Newer),
+        match checked_text::decode::<FolderTicket>(body) {
+            Ok(ticket) if check_name(&ticket.name).is_ok() => Ok(ticket),
+            Ok(_) | Err(Unreadable::Content) => Err(BadFolderTicket::Newer),
+            Err(Unreadable::Checksum) => Err(BadFolderTicket::Checksum),
         }
     }
-}
-
-fn check(content: &[u8]) -> [u8; CHECK_BYTES] {
-    let [a, b, c, d, ..] = <[u8; 32]>::from(Sha256::digest(content));
-    [a, b, c, d]
 }
 
 #[cfg(test)]

@@ -5,7 +5,6 @@
 //! of the network. The first word counts the others, so a reader knows if some did not fit.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use aws_lc_rs::aead::{AES_256_GCM_SIV, Aad, LessSafeKey, Nonce, UnboundKey};
 use data_encoding::BASE64URL_NOPAD;
@@ -27,7 +26,8 @@ pub(super) const PROBLEMS_MAX: usize = 12;
 const UNKNOWN_MIB: u32 = u32::MAX;
 
 /// A version of kith: major, minor and patch.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
+#[display("{}.{}.{}", _0[0], _0[1], _0[2])]
 pub struct Version(pub [u8; 3]);
 
 impl Version {
@@ -38,13 +38,6 @@ impl Version {
             env!("CARGO_PKG_VERSION_PATCH"),
         ];
         Version(parts.map(|part| part.parse().unwrap_or(u8::MAX)))
-    }
-}
-
-impl fmt::Display for Version {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [major, minor, patch] = self.0;
-        write!(f, "{major}.{minor}.{patch}")
     }
 }
 

@@ -1,8 +1,8 @@
 //! The ids of letters.
 
-use std::fmt;
 use std::str::FromStr;
 
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use kith_mesh::NodeId;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -11,7 +11,21 @@ use sha2::{Digest, Sha256};
 /// sent.
 ///
 /// Shown as 32 hex digits, or as the first 8 in tables and logs.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    derive_more::Debug,
+    derive_more::Display,
+)]
+#[debug("LetterId({})", self.short())]
+#[display("{}", HEXLOWER.encode_display(_0))]
 pub struct LetterId(pub [u8; 16]);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,19 +49,7 @@ impl LetterId {
 
     /// The first 8 hex digits, for tables and logs.
     pub fn short(&self) -> String {
-        self.0[..4].iter().map(|b| format!("{b:02x}")).collect()
-    }
-}
-
-impl fmt::Display for LetterId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|b| write!(f, "{b:02x}"))
-    }
-}
-
-impl fmt::Debug for LetterId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "LetterId({})", self.short())
+        HEXLOWER.encode(&self.0[..4])
     }
 }
 
@@ -56,12 +58,9 @@ impl FromStr for LetterId {
 
     /// Reads 32 hex digits.
     fn from_str(text: &str) -> Result<LetterId, ParseLetterIdError> {
-        let wrong = || ParseLetterIdError(text.chars().count());
-        if text.len() != 32 || !text.bytes().all(|b| b.is_ascii_hexdigit()) {
-            return Err(wrong());
-        }
-        let number = u128::from_str_radix(text, 16).map_err(|_| wrong())?;
-        Ok(LetterId(number.to_be_bytes()))
+        let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok();
+        let id = bytes.and_then(|bytes| bytes.try_into().ok());
+        id.map(LetterId).ok_or_else(|| ParseLetterIdError(text.chars().count()))
     }
 }
 

@@ -151,16 +151,11 @@ struct StoredKey {
 
 /// The part of a [`KeyRing`] that is saved: the prekeys, newest last. Only the owner of the file may read it, because
 /// the prekeys are secret. They are wiped from memory when dropped.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, derive_more::Debug)]
+#[debug("Stored({} short, {} long)", short.len(), long.len())]
 pub struct StoredKeys {
     short: List<StoredKey, STORED_MAX>,
     long: List<StoredKey, STORED_MAX>,
-}
-
-impl std::fmt::Debug for StoredKeys {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Stored({} short, {} long)", self.short.len(), self.long.len())
-    }
 }
 
 /// A prekey with its secret.
@@ -271,7 +266,8 @@ impl<K> KeyHistory<K> {
 }
 
 /// All secret mail keys of a node; wiped from memory when dropped.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("KeyRing")]
 pub struct KeyRing {
     onion: KeyHistory<OnionSecret>,
     short: KeyHistory<KeyPair>,
@@ -280,12 +276,6 @@ pub struct KeyRing {
     checked_ms: u64,
     /// Expired keys are kept until this time, Unix milliseconds.
     kept_until_ms: u64,
-}
-
-impl std::fmt::Debug for KeyRing {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("KeyRing")
-    }
 }
 
 impl KeyRing {

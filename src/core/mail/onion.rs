@@ -80,7 +80,8 @@ impl PacketSize {
 }
 
 /// A node's secret onion key, X25519; wiped from memory when dropped.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("OnionSecret")]
 pub struct OnionSecret {
     secret: StaticSecret,
     public: [u8; 32],
@@ -96,12 +97,6 @@ impl OnionSecret {
     /// The public key, which others wrap packets for.
     pub fn public(&self) -> [u8; 32] {
         self.public
-    }
-}
-
-impl std::fmt::Debug for OnionSecret {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("OnionSecret")
     }
 }
 
@@ -252,14 +247,9 @@ fn check_point(point: &PublicKey) -> Result<(), PeelError> {
 }
 
 /// The key that opens the reply to one reply block; wiped from memory when dropped.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("ReplyKey")]
 pub struct ReplyKey(SurbReplyRecovery);
-
-impl std::fmt::Debug for ReplyKey {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("ReplyKey")
-    }
-}
 
 impl ReplyKey {
     /// The mark of the reply block. The reply has the same mark, so that its key can be found.

@@ -201,14 +201,9 @@ pub struct ReplayTag {
 type Reads = dyn Fn(&[u8]) -> Option<MailboxReply> + Send + Sync;
 
 /// Opens the reply that a mailbox sends to one packet.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("ReadReply")]
 pub struct ReadReply(pub Arc<Reads>);
-
-impl std::fmt::Debug for ReadReply {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("ReadReply")
-    }
-}
 
 /// Does the jobs of the crypto workers. The simulators use a sealer without cryptography.
 pub trait Sealer {

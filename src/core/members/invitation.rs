@@ -1,7 +1,6 @@
 //! Invitations to a network with a member list. Only the admin that made one redeems it, so single use and expiry need
 //! no agreement between nodes.
 
-use std::fmt;
 use std::str::FromStr;
 
 use data_encoding::HEXLOWER;
@@ -23,14 +22,9 @@ pub const VERSION: char = '2';
 const CLOCK_STEP_MAX_MS: u64 = 60 * 1000;
 
 /// The secret of an invitation: 128 random bits.
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, derive_more::Debug)]
+#[debug("Token({})", self.id())]
 pub struct InvitationToken(pub [u8; 16]);
-
-impl fmt::Debug for InvitationToken {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Token({})", self.id())
-    }
-}
 
 impl InvitationToken {
     /// The public name of the invitation, for listing and revoking it.
@@ -45,7 +39,8 @@ impl InvitationToken {
 }
 
 /// The line that `kith invite` prints. It does not contain the network's secret.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
+#[display("{}", invitation::encode(VERSION, self))]
 pub struct MemberInvitation {
     pub network: Text<64>,
     pub list: ListId,
@@ -61,12 +56,6 @@ impl MemberInvitation {
     pub fn redemption(&self, newcomer: &NodeId, name: Name, commit: bool) -> Redemption {
         let proof = self.token.mac(newcomer, &name).finalize().into_bytes().into();
         Redemption { list: self.list, inviter: self.inviter, name, proof, commit }
-    }
-}
-
-impl fmt::Display for MemberInvitation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&invitation::encode(VERSION, self))
     }
 }
 

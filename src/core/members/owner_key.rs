@@ -1,6 +1,5 @@
 //! The owner key of a member list, and its text form, the recovery code.
 
-use std::fmt;
 use std::str::FromStr;
 
 use aws_lc_rs::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
@@ -16,7 +15,8 @@ use super::statement::{ListId, hash};
 const PREFIX: &str = "kithrecover1";
 
 /// An Ed25519 key, kept as its seed.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, derive_more::Debug)]
+#[debug("OwnerKey")]
 pub struct OwnerKey([u8; 32]);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -75,12 +75,6 @@ impl Crypto for OwnerKey {
 
     fn verify(&self, key: &[u8; 32], message: &[u8], sig: &[u8]) -> bool {
         UnparsedPublicKey::new(&ED25519, key).verify(message, sig).is_ok()
-    }
-}
-
-impl fmt::Debug for OwnerKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("OwnerKey")
     }
 }
 

@@ -1,6 +1,5 @@
 //! The signed statements that make up a member list.
 
-use std::fmt;
 use std::str::FromStr;
 
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
@@ -24,7 +23,10 @@ pub type Name = Text<LABEL_BYTES_MAX>;
 pub type StatementId = [u8; 16];
 
 /// Identifies a member list: a hash of its owner key. People compare it as 32 hex digits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, derive_more::Display,
+)]
+#[display("{}", HEXLOWER.encode_display(_0))]
 pub struct ListId(pub [u8; 16]);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,12 +37,6 @@ impl ListId {
     /// The list that belongs to this public key.
     pub fn of_key(key: &[u8; 32]) -> ListId {
         ListId(hash(&[&domain_separated("member-list", key)]))
-    }
-}
-
-impl fmt::Display for ListId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&HEXLOWER.encode(&self.0))
     }
 }
 

@@ -1,18 +1,29 @@
 //! Values that the whole program uses: node ids, versions and times.
 
 use std::cmp::Ordering;
-use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use data_encoding::HEXLOWER;
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 /// A node's identity: SHA-256 of its public key in SPKI DER form, 32 bytes.
 ///
 /// Shown as 64 hex digits. The short form, for people, is the first 8 digits.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    Hash,
+    Serialize,
+    Deserialize,
+    derive_more::Debug,
+    derive_more::Display,
+)]
+#[debug("{}", self.short())]
+#[display("{}", HEXLOWER.encode_display(_0))]
 pub struct NodeId(pub [u8; 32]);
 
 /// Orders ids by their bytes. Ids are hashes, so the first 8 bytes nearly always decide. Comparing these 8 bytes as one
@@ -71,31 +82,13 @@ impl NodeId {
     }
 }
 
-impl fmt::Display for NodeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", HEXLOWER.encode_display(&self.0))
-    }
-}
-
-impl fmt::Debug for NodeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.short())
-    }
-}
-
 impl FromStr for NodeId {
     type Err = ParseIdError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let wrong = || ParseIdError(text.chars().count());
-        if text.len() != 64 || !text.bytes().all(|b| b.is_ascii_hexdigit()) {
-            return Err(wrong());
-        }
-        let mut id = [0; 32];
-        for (i, byte) in id.iter_mut().enumerate() {
-            *byte = u8::from_str_radix(&text[2 * i..2 * i + 2], 16).map_err(|_| wrong())?;
-        }
-        Ok(NodeId(id))
+        let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok();
+        let id = bytes.and_then(|bytes| bytes.try_into().ok());
+        id.map(NodeId).ok_or_else(|| ParseIdError(text.chars().count()))
     }
 }
 

@@ -1,22 +1,21 @@
 //! Invitations. An invitation is one line of text with which a machine joins a network. It contains the network's name,
 //! the network's secret, and addresses of nodes.
 //!
-//! The text is `kithjoin1`, then lower-case base32 (RFC 4648, no padding) of these bytes: the postcard encoding of
-//! `Content`, and the first 4 bytes of that encoding's SHA-256. The parser also accepts upper case, and blanks and
+//! The text is `kithjoin1`, and then `Content` as [`checked_text`]. The parser also accepts upper case, and blanks and
 //! quotes that were added by pasting.
 
 use std::fmt;
 use std::net::SocketAddr;
 use std::str::FromStr;
 
-use data_encoding::{BASE32_NOPAD, HEXLOWER};
+use data_encoding::HEXLOWER;
 use kith_base::text::program::KITH;
 use kith_base::text::typed::joined;
 use kith_base::wire::bounded::{Blob, List, Text};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
+use super::checked_text::{self, Unreadable};
 use super::ip_scope::is_public;
 
 pub const PLACES_MAX: usize = 6;
@@ -24,26 +23,27 @@ pub const PLACES_MAX: usize = 6;
 const KIND: &str = "kithjoin";
 /// The version of the format that this program writes and reads.
 const VERSION: char = '1';
-const CHECK_BYTES: usize = 4;
 /// Maximum length of an invitation. A terminal accepts at most 4,095 characters in one line.
 const CHARS_MAX: usize = 3100;
 /// Maximum length of `host:port`: 253 characters, a colon, five digits.
 const HOST_BYTES_MAX: usize = 259;
 
 /// What a machine needs to join a network.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, derive_more::Debug)]
 pub struct Invitation {
     pub network: Text<64>,
     /// The network's secret; empty if the network has none. `Debug` does not show the secret.
+    #[debug(skip)]
     pub secret: Text<256>,
     /// Where nodes of the network can be dialled, the best first.
     pub places: List<DialAddress, PLACES_MAX>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
 pub enum DialAddress {
     Addr(SocketAddr),
     /// `host:port`. The text is not checked.
+    #[display("{}", &**_0)]
     Host(Text<HOST_BYTES_MAX>),
 }
 
@@ -57,15 +57,6 @@ impl DialAddress {
                 let domain = name.trim_end_matches('.').rsplit_once('.');
                 domain.is_some_and(|(_, top)| !top.eq_ignore_ascii_case("local"))
             }
-        }
-    }
-}
-
-impl fmt::Display for DialAddress {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            DialAddress::Addr(addr) => addr.fmt(f),
-            DialAddress::Host(host) => f.write_str(host),
         }
     }
 }
@@ -128,16 +119,6 @@ fn after_prefix<'a>(begin: &str, text: &'a str) -> Option<&'a str> {
     found.eq_ignore_ascii_case(begin).then_some(rest)
 }
 
-impl fmt::Debug for Invitation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Invitation { network, places, .. } = self;
-        f.debug_struct("Invitation")
-            .field("network", network)
-            .field("places", places)
-            .finish_non_exhaustive()
-    }
-}
-
 impl fmt::Display for Invitation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let bytes = HEXLOWER.decode(self.secret.as_bytes()).ok().filter(|bytes| !bytes.is_empty());
@@ -167,9 +148,7 @@ impl FromStr for Invitation {
 
 /// The text of an invitation of any version.
 pub fn encode(version: char, content: &impl Serialize) -> String {
-    let mut bytes = postcard::to_stdvec(content).expect("plain data always encodes");
-    bytes.extend(check(&bytes));
-    format!("{KIND}{version}{}", BASE32_NOPAD.encode(&bytes).to_ascii_lowercase())
+    format!("{KIND}{version}{}", checked_text::encode(content))
 }
 
 /// Reads the content of an invitation. Any other version is reported as [`BadInvitation::Newer`].
@@ -197,24 +176,10 @@ pub fn decode<T: DeserializeOwned>(version: char, text: &str) -> Result<T, BadIn
     if let Some((at, found)) = body.chars().enumerate().find(|(_, c)| strange(c)) {
         return Err(BadInvitation::Character { at: at + KIND.len() + 2, found });
     }
-    let bytes = BASE32_NOPAD.decode(body.to_ascii_uppercase().as_bytes());
-    read(&bytes.map_err(|_| BadInvitation::Checksum)?)
-}
-
-fn check(content: &[u8]) -> [u8; CHECK_BYTES] {
-    let [a, b, c, d, ..] = <[u8; 32]>::from(Sha256::digest(content));
-    [a, b, c, d]
-}
-
-fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, BadInvitation> {
-    let (content, found) = bytes.split_last_chunk().ok_or(BadInvitation::Checksum)?;
-    if check(content) != *found {
-        return Err(BadInvitation::Checksum);
-    }
-    match postcard::take_from_bytes(content) {
-        Ok((content, [])) => Ok(content),
-        _ => Err(BadInvitation::Newer),
-    }
+    checked_text::decode(body).map_err(|why| match why {
+        Unreadable::Checksum => BadInvitation::Checksum,
+        Unreadable::Content => BadInvitation::Newer,
+    })
 }
 
 #[cfg(test)]
@@ -285,10 +250,10 @@ mod tests {
         #[test]
         fn no_text_and_no_bytes_do_harm(text in "(kithjoin1)?\\PC{0,60}", bytes in any::<Vec<u8>>()) {
             let _ = read_text(&text);
-            let _ = read::<Content>(&bytes);
+            let _ = checked_text::read::<Content>(&bytes);
             let mut sealed = bytes;
-            sealed.extend(check(&sealed));
-            let _ = read::<Content>(&sealed);
+            sealed.extend(checked_text::check(&sealed));
+            let _ = checked_text::read::<Content>(&sealed);
         }
     }
 

@@ -10,6 +10,7 @@ pub mod access;
 pub mod address_book;
 mod anti_entropy;
 mod calendar;
+pub mod checked_text;
 mod dial_back;
 pub mod directory;
 pub mod failure_detector;

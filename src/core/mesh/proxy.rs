@@ -32,7 +32,8 @@ pub enum ProxyProtocol {
 }
 
 /// A user name and password. They must only be sent to the proxy.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, derive_more::Debug)]
+#[debug("Credentials {{ .. }}")]
 pub struct ProxyCredentials {
     /// The user name, percent-decoded.
     pub user: String,
@@ -117,12 +118,6 @@ impl fmt::Display for Proxy {
             ProxyProtocol::Socks5 => "socks5",
         };
         write!(f, "{scheme}://{}", self.server)
-    }
-}
-
-impl fmt::Debug for ProxyCredentials {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Credentials").finish_non_exhaustive()
     }
 }
 

@@ -262,19 +262,14 @@ impl SignedCard {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::From)]
 pub enum RecordBody {
     /// A node's card. All views of the graph share its memory.
+    #[from(Card)]
     Card(Arc<Card>),
     Links(LinkState),
     /// A text for every node.
     Cast(Broadcast),
-}
-
-impl From<Card> for RecordBody {
-    fn from(card: Card) -> RecordBody {
-        RecordBody::Card(Arc::new(card))
-    }
 }
 
 impl RecordBody {

@@ -1,7 +1,6 @@
 //! Tags: the `key=value` pairs that a node publishes about itself. Any node can claim any tag, so they grant nothing.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
@@ -41,7 +40,9 @@ pub enum BadTag {
 }
 
 /// A tag's key, a topic, or the name of a query. It is safe to print.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, derive_more::Display,
+)]
 #[serde(try_from = "String")]
 pub struct Keyword(String);
 
@@ -60,12 +61,6 @@ impl FromStr for Keyword {
 
     fn from_str(text: &str) -> Result<Keyword, BadTagName> {
         text.to_owned().try_into()
-    }
-}
-
-impl fmt::Display for Keyword {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
     }
 }
 
@@ -90,8 +85,9 @@ pub fn split(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The tags of one node. They are safe to print.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
 #[serde(try_from = "Vec<String>", into = "Vec<String>")]
+#[display("{}", Vec::from_iter(self.pairs()).join(" "))]
 pub struct Tags(BTreeMap<Keyword, String>);
 
 impl Tags {
@@ -160,12 +156,6 @@ impl TryFrom<Vec<String>> for Tags {
 impl From<Tags> for Vec<String> {
     fn from(tags: Tags) -> Vec<String> {
         tags.pairs().collect()
-    }
-}
-
-impl fmt::Display for Tags {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&Vec::from_iter(self.pairs()).join(" "))
     }
 }
 

@@ -1,6 +1,5 @@
 //! The id of a file.
 
-use std::fmt;
 use std::str::FromStr;
 
 use kith_mesh::{NodeId, ParseIdError};
@@ -8,7 +7,21 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 /// The id of a file or directory: the SHA-256 of its manifest.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Copy,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    Serialize,
+    Deserialize,
+    derive_more::Debug,
+    derive_more::Display,
+)]
+#[debug("FileId({})", self.short())]
+#[display("{}", NodeId(*_0))]
 pub struct FileId(pub [u8; 32]);
 
 impl FileId {
@@ -19,18 +32,6 @@ impl FileId {
     /// The first 8 hex digits, for people.
     pub fn short(&self) -> String {
         NodeId(self.0).short()
-    }
-}
-
-impl fmt::Display for FileId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        NodeId(self.0).fmt(f)
-    }
-}
-
-impl fmt::Debug for FileId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "FileId({})", self.short())
     }
 }
 

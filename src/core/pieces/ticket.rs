@@ -1,12 +1,10 @@
 //! The ticket of a file: a line of text that people give each other. It has the file's id and size, and nodes that hold
 //! it.
 //!
-//! A ticket is `kith1`, followed by lower-case base32 (RFC 4648, no padding). The base32 contains the fields of
-//! [`Ticket`] as `postcard` encodes them, and the first 4 bytes of the SHA-256 of this encoding. Upper case is accepted
+//! A ticket is `kith1`, followed by the fields of [`Ticket`] as [`checked_text`]. Upper case is accepted
 //! as well. A bare file id (64 hex digits) is also a ticket. [`Ticket::pasted`] finds a ticket in text that a person
 //! typed or pasted.
 
-use std::fmt;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 
@@ -14,9 +12,9 @@ use data_encoding::BASE32_NOPAD;
 use kith_base::text::program::{KITH, PROGRAM};
 use kith_base::wire::bounded::List;
 use kith_mesh::NodeId;
+use kith_mesh::checked_text::{self, CHECK_BYTES, Unreadable};
 use kith_mesh::invitation::is_invitation;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
 use super::attributes::AttributesId;
 use super::{ATTRIBUTES_BYTES_MAX, FileId};
@@ -24,7 +22,6 @@ use super::{ATTRIBUTES_BYTES_MAX, FileId};
 /// Maximum number of holders named in a ticket.
 pub const HINTS_MAX: usize = 3;
 const PREFIX: &str = "kith1";
-const CHECK_BYTES: usize = 4;
 /// Maximum length of a ticket, characters. The longest possible ticket has 330: it has three IPv6 addresses and the
 /// largest numbers.
 const CHARS_MAX: usize = 400;
@@ -33,8 +30,9 @@ pub const PASTED_BYTES_MAX: usize = 64 * 1024;
 
 /// A file and nodes that hold it. A ticket stays valid when the addresses of these nodes change, because nodes are
 /// found by their ids.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
 #[serde(from = "Fields", into = "Fields")]
+#[display("{PREFIX}{}", checked_text::encode(self))]
 pub struct Ticket {
     pub file: FileId,
     /// Bytes of the file; 0 if unknown (a bare id).
@@ -155,14 +153,6 @@ impl From<FileId> for Ticket {
     }
 }
 
-impl fmt::Display for Ticket {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut bytes = postcard::to_stdvec(self).expect("plain data always encodes");
-        bytes.extend(check(&bytes));
-        write!(f, "{PREFIX}{}", BASE32_NOPAD.encode(&bytes).to_ascii_lowercase())
-    }
-}
-
 impl FromStr for Ticket {
     type Err = BadTicket;
 
@@ -189,8 +179,10 @@ impl FromStr for Ticket {
         if let Some((at, found)) = letters.find(|(_, c)| !is_letter(*c)) {
             return Err(BadTicket::Character { at: at + 1, found });
         }
-        let bytes = BASE32_NOPAD.decode(body.to_ascii_uppercase().as_bytes());
-        read(&bytes.map_err(|_| guess(&whole_bytes(body)))?)
+        checked_text::decode(body).map_err(|why| match why {
+            Unreadable::Checksum => guess(&whole_bytes(body)),
+            Unreadable::Content => BadTicket::Content,
+        })
     }
 }
 
@@ -287,23 +279,6 @@ fn whole_bytes(letters: &str) -> Vec<u8> {
     bytes
 }
 
-fn check(content: &[u8]) -> [u8; CHECK_BYTES] {
-    let [a, b, c, d, ..] = <[u8; 32]>::from(Sha256::digest(content));
-    [a, b, c, d]
-}
-
-/// Reads the bytes of a ticket. The last of them are the checksum.
-fn read(bytes: &[u8]) -> Result<Ticket, BadTicket> {
-    let Some((content, found)) = bytes.split_last_chunk() else { return Err(BadTicket::CutShort) };
-    if check(content) == *found {
-        return match postcard::take_from_bytes(content) {
-            Ok((ticket, [])) => Ok(ticket),
-            _ => Err(BadTicket::Content),
-        };
-    }
-    Err(guess(bytes))
-}
-
 /// Guesses what is wrong with bytes that are not a ticket. The content tells where the ticket should end.
 fn guess(bytes: &[u8]) -> BadTicket {
     match postcard::take_from_bytes::<Ticket>(bytes) {
@@ -319,6 +294,10 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    fn parsed(bytes: &[u8]) -> Result<Ticket, BadTicket> {
+        format!("{PREFIX}{}", BASE32_NOPAD.encode(bytes)).parse()
+    }
 
     #[test]
     fn a_letter_may_have_several_tickets() {
@@ -449,10 +428,10 @@ mod tests {
         fn no_text_and_no_bytes_do_harm(text in "(kith1)?\\PC{0,60}", bytes in any::<Vec<u8>>()) {
             let _ = read_text(&text);
             let _ = Ticket::pasted(&text);
-            let _ = read(&bytes);
+            let _ = parsed(&bytes);
             let mut sealed = bytes;
-            sealed.extend(check(&sealed));
-            let _ = read(&sealed);
+            sealed.extend(checked_text::check(&sealed));
+            let _ = parsed(&sealed);
         }
     }
 
@@ -515,8 +494,8 @@ mod tests {
         let file = FileId([1; 32]);
         let four = vec![(NodeId([2; 32]), SocketAddr::from(([127, 0, 0, 1], 1))); 4];
         let mut bytes = postcard::to_stdvec(&(file, 5u64, four)).expect("encodes");
-        bytes.extend(check(&bytes));
-        assert_eq!(read(&bytes), Err(BadTicket::Content));
+        bytes.extend(checked_text::check(&bytes));
+        assert_eq!(parsed(&bytes), Err(BadTicket::Content));
     }
 
     #[test]

@@ -109,18 +109,13 @@ pub enum Frame {
 }
 
 /// An onion and its number. A busy receiver sends the number back to refuse the onion.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, derive_more::Debug)]
+#[debug("packet {number} of {} bytes", bytes.len())]
 pub struct OnionPacket {
     /// Chosen by the sender.
     pub number: u32,
     /// The onion.
     pub bytes: Vec<u8>,
-}
-
-impl std::fmt::Debug for OnionPacket {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "packet {} of {} bytes", self.number, self.bytes.len())
-    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

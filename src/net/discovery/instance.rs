@@ -25,7 +25,7 @@ pub(super) fn tag(id: NodeId, network: &str) -> String {
     hash.update(b"kith mDNS 1");
     hash.update(id.0);
     hash.update(network.as_bytes());
-    hash.finalize()[..16].iter().map(|byte| format!("{byte:02x}")).collect()
+    data_encoding::HEXLOWER.encode(&hash.finalize()[..16])
 }
 
 /// The TXT record of a node.

@@ -16,14 +16,9 @@ pub(super) const VERSION: &str = "2";
 pub(super) type Nonce = [u8; 16];
 
 /// The key with which members recognize each other's announcements.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, derive_more::Debug)]
+#[debug("DiscoveryKey")]
 pub struct DiscoveryKey([u8; 32]);
-
-impl std::fmt::Debug for DiscoveryKey {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("DiscoveryKey")
-    }
-}
 
 fn mac(key: &[u8], parts: &[&[u8]]) -> [u8; 32] {
     let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC takes keys of any length");

@@ -16,7 +16,6 @@ use tokio::net::TcpStream;
 
 use super::tuning::configure;
 use super::{Encrypted, LinkContext, tls_error};
-use crate::counted::Counted;
 use crate::stream::Stream;
 use crate::transport::Transport;
 use crate::{interfaces, proxy};
@@ -136,7 +135,7 @@ async fn encrypt(
     expect: Option<NodeId>,
 ) -> Result<(Encrypted, SocketAddr), ConnectionEnd> {
     let local = configure(&tcp)?;
-    let tcp = Counted::new(Transport::Tcp(tcp), shared.counters.clone());
+    let tcp = Transport::Tcp(tcp, shared.counters.clone());
     let stream = Stream::dial(shared.tls.client(expect), tcp).await.map_err(|e| tls_error(&e))?;
     Ok((stream, local))
 }

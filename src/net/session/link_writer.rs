@@ -136,7 +136,7 @@ impl LinkWriter {
             return;
         }
         self.writer.with_transport(|transport| match transport {
-            Transport::Tcp(tcp) => {
+            Transport::Tcp(tcp, _) => {
                 lanes.set_quantum(quantum);
                 self.tunable = self.tunable && limit_unsent(tcp, quantum);
             }

@@ -16,7 +16,6 @@ use super::dial::dial;
 use super::handshake::{Handshake, unexpected};
 use super::tuning::configure;
 use super::{Encrypted, LinkContext, Session, tls_error};
-use crate::counted::Counted;
 use crate::proof::{Credentials, Role};
 use crate::stream::Stream;
 use crate::transport::Transport;
@@ -92,17 +91,12 @@ impl Newcomer {
     }
 }
 
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, derive_more::From)]
 pub enum RedeemError {
     /// A member has answered with a refusal.
     Rejected(Rejection),
+    #[from]
     Failed(ConnectionEnd),
-}
-
-impl From<ConnectionEnd> for RedeemError {
-    fn from(end: ConnectionEnd) -> RedeemError {
-        RedeemError::Failed(end)
-    }
 }
 
 pub struct Welcome {
@@ -145,7 +139,7 @@ impl Sponsor {
         check: Redemption,
     ) -> Result<Sponsor, RedeemError> {
         configure(&tcp)?;
-        let tcp = Counted::new(Transport::Tcp(tcp), shared.counters.clone());
+        let tcp = Transport::Tcp(tcp, shared.counters.clone());
         let stream = Stream::accept(shared.tls.server(), tcp).await.map_err(|e| tls_error(&e))?;
         Sponsor::ask(shared, crypto, stream, Role::Acceptor, check).await
     }

@@ -28,7 +28,7 @@ impl SharedStream {
 
     /// Calls `visit` with the connection below TLS.
     pub(super) fn with_transport(&self, visit: impl FnOnce(&Transport)) {
-        visit(self.0.lock().transport().get_ref());
+        visit(self.0.lock().transport());
     }
 }
 

@@ -27,7 +27,7 @@ impl RulesFile {
 
     /// A value that differs for each text.
     pub fn state(text: &str) -> String {
-        Sha256::digest(text)[..16].iter().map(|byte| format!("{byte:02x}")).collect()
+        data_encoding::HEXLOWER.encode(&Sha256::digest(text)[..16])
     }
 
     fn file(&self) -> io::Result<Option<File>> {

@@ -40,16 +40,10 @@ enum HermesError {
     Io(#[from] io::Error),
     #[error(transparent)]
     Request(#[from] BadTextRequest),
-    #[error("{0}")]
-    Refused(Failure),
+    #[error(transparent)]
+    Refused(#[from] Failure),
     #[error("the client belongs to another user, or did not wait for the answer")]
     NotOwnUser,
-}
-
-impl From<Failure> for HermesError {
-    fn from(failure: Failure) -> HermesError {
-        HermesError::Refused(failure)
-    }
 }
 
 /// Returns a future that serves clients until it is dropped.

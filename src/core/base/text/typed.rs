@@ -3,12 +3,11 @@
 //! [`decode`] reads the bytes of a file. Copying adds blanks and quotes to a word: [`bare`] removes them around the
 //! word, [`joined`] also within it.
 
-use std::fmt;
-
 use unicode_normalization::UnicodeNormalization;
 
 /// The error for bytes that are not text, with the position of the first wrong byte.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, derive_more::Display)]
+#[display("{} is not {expected}; save it as UTF-8", self.place())]
 pub struct NotText {
     expected: &'static str,
     /// The line, from 1.
@@ -18,12 +17,6 @@ pub struct NotText {
 }
 
 impl std::error::Error for NotText {}
-
-impl fmt::Display for NotText {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} is not {}; save it as UTF-8", self.place(), self.expected)
-    }
-}
 
 impl NotText {
     /// The position: `line 2, character 7`.

@@ -2,7 +2,6 @@
 //! allocated for it. They never grow, so they keep no spare capacity.
 
 use std::fmt;
-use std::ops::Deref;
 
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -19,7 +18,9 @@ fn fits(len: usize, max: usize) -> Result<(), TooLarge> {
     if len > max { Err(TooLarge { len, max }) } else { Ok(()) }
 }
 
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, derive_more::Debug, derive_more::Deref)]
+#[debug("{_0:?}")]
+#[deref(forward)]
 pub struct List<T, const MAX: usize>(Box<[T]>);
 
 impl<T, const MAX: usize> List<T, MAX> {
@@ -40,19 +41,6 @@ impl<T, const MAX: usize> List<T, MAX> {
 impl<T, const MAX: usize> Default for List<T, MAX> {
     fn default() -> Self {
         List(Box::default())
-    }
-}
-
-impl<T, const MAX: usize> Deref for List<T, MAX> {
-    type Target = [T];
-    fn deref(&self) -> &[T] {
-        &self.0
-    }
-}
-
-impl<T: fmt::Debug, const MAX: usize> fmt::Debug for List<T, MAX> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
     }
 }
 
@@ -84,26 +72,15 @@ impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for List<T, MA
     }
 }
 
-#[derive(Clone, PartialEq, Eq, Default)]
+#[derive(Clone, PartialEq, Eq, Default, derive_more::Debug, derive_more::Deref)]
+#[debug("{} bytes", _0.len())]
+#[deref(forward)]
 pub struct Blob<const MAX: usize>(Box<[u8]>);
 
 impl<const MAX: usize> Blob<MAX> {
     /// Takes `bytes` if they fit.
     pub fn new(bytes: Vec<u8>) -> Result<Self, TooLarge> {
         fits(bytes.len(), MAX).map(|()| Blob(bytes.into()))
-    }
-}
-
-impl<const MAX: usize> Deref for Blob<MAX> {
-    type Target = [u8];
-    fn deref(&self) -> &[u8] {
-        &self.0
-    }
-}
-
-impl<const MAX: usize> fmt::Debug for Blob<MAX> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} bytes", self.0.len())
     }
 }
 
@@ -131,7 +108,11 @@ impl<'de, const MAX: usize> Deserialize<'de> for Blob<MAX> {
 }
 
 /// A text of at most `MAX` bytes of UTF-8.
-#[derive(Clone, PartialEq, Eq, Default, PartialOrd, Ord)]
+#[derive(
+    Clone, PartialEq, Eq, Default, PartialOrd, Ord, derive_more::Debug, derive_more::Deref,
+)]
+#[debug("{_0:?}")]
+#[deref(forward)]
 pub struct Text<const MAX: usize>(Box<str>);
 
 impl<const MAX: usize> Text<MAX> {
@@ -145,19 +126,6 @@ impl<const MAX: usize> Text<MAX> {
     pub fn first_of(text: &str) -> Self {
         let end = (0..=MAX.min(text.len())).rev().find(|end| text.is_char_boundary(*end));
         Text(text[..end.unwrap_or(0)].into())
-    }
-}
-
-impl<const MAX: usize> Deref for Text<MAX> {
-    type Target = str;
-    fn deref(&self) -> &str {
-        &self.0
-    }
-}
-
-impl<const MAX: usize> fmt::Debug for Text<MAX> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
     }
 }
 

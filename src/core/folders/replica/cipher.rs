@@ -1,7 +1,5 @@
 //! Names and encrypts what a replica stores: zstd, Padmé padding, then XChaCha20-Poly1305 with a random nonce.
 
-use std::fmt;
-
 use chacha20::ChaCha20Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
 use chacha20poly1305::XChaCha20Poly1305;
@@ -40,14 +38,9 @@ pub(super) fn derive<const N: usize>(secret: &[u8], purpose: &str) -> [u8; N] {
 }
 
 /// A random key for objects and records.
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, derive_more::Debug)]
+#[debug("StorageKey")]
 pub struct StorageKey(pub [u8; 32]);
-
-impl fmt::Debug for StorageKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("StorageKey")
-    }
-}
 
 impl StorageKey {
     pub fn id(&self) -> KeyId {

@@ -24,7 +24,8 @@ pub(super) fn anchor_of(writers: &PublicKey) -> Anchor {
 }
 
 /// A random secret, then the anchor of the folder.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, derive_more::Debug)]
+#[debug("RecoveryCode")]
 pub struct RecoveryCode([u8; 32]);
 
 /// Why a text is not a recovery code. The text is secret, so it is not repeated.
@@ -66,12 +67,6 @@ impl RecoveryCode {
 
     fn with_checksum(&self) -> Vec<u8> {
         [&self.0, &Sha256::digest(self.0)[..CHECK_BYTES]].concat()
-    }
-}
-
-impl fmt::Debug for RecoveryCode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("RecoveryCode")
     }
 }
 

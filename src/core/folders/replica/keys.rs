@@ -1,6 +1,5 @@
 //! Signing keys, and the grants with which storage keys reach members that never meet.
 
-use std::fmt;
 use std::sync::Arc;
 
 use aws_lc_rs::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
@@ -25,16 +24,11 @@ pub type PublicKey = [u8; 32];
 pub type Signature = Blob<64>;
 
 /// An Ed25519 key, and the X25519 key that corresponds to it.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("SecretKey")]
 pub struct SecretKey {
     pair: Arc<Ed25519KeyPair>,
     exchange: Zeroizing<[u8; 32]>,
-}
-
-impl fmt::Debug for SecretKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("SecretKey")
-    }
 }
 
 impl SecretKey {

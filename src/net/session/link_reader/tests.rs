@@ -13,7 +13,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
 use crate::cadence::Cadence;
-use crate::counted::Counted;
 use crate::lanes::Lanes;
 use crate::session::Clock;
 use crate::stream::Stream;
@@ -54,7 +53,7 @@ impl Path {
         let theirs = below[0].open(StreamTarget::Link).expect("room");
         let open = StreamFrame::Open { stream: 0, to: StreamTarget::Link };
         let (ours, _) = below[1].received(open).expect("allowed").expect("a stream");
-        let ours = Counted::new(Transport::Carried(ours), Arc::default());
+        let ours = Transport::Carried(ours);
         let handshake = async {
             tokio::try_join!(
                 Stream::dial(tls.client(None), theirs),
