@@ -9,6 +9,7 @@ use kith_mesh::view::View;
 use kith_net::interfaces;
 use kith_net::session::Clock;
 use kith_store::boot_ms;
+use strum::VariantArray;
 use tokio::sync::watch;
 
 use crate::hooks::presence::{Change, Host, Presence, Report};
@@ -34,7 +35,8 @@ pub async fn follow(mut view: watch::Receiver<Arc<View>>, clock: Clock, hooks: D
             reports.iter().for_each(|report| hooks.emit_held(event(report), report.hold));
         }
         presence.set_holds(hooks.holds());
-        wanted = EventKind::ALL.into_iter().any(|kind| kind.has_hold() && hooks.wants(kind));
+        wanted =
+            EventKind::VARIANTS.iter().copied().any(|kind| kind.has_hold() && hooks.wants(kind));
         planned = presence.next_wake(host.now).filter(|_| wanted);
         tokio::select! {
             news = view.wait_for(|graph| presence.is_news(graph)) => if news.is_err() { return },

@@ -216,44 +216,6 @@ pub struct SettingOrigin {
     pub origin: String,
 }
 
-/// Response to `reload` and `POST settings`: the keys of the changed settings.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct Reload {
-    /// Settings that were applied at once.
-    pub applied: Vec<String>,
-    /// Settings that take effect after a restart.
-    pub needs_restart: Vec<String>,
-    /// Settings whose values in the files have no effect, because `POST settings` has set them.
-    #[serde(default)]
-    pub overridden: Vec<Overridden>,
-}
-
-/// A setting whose value in the files has no effect. `POST settings` with a null value drops the override.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct Overridden {
-    /// Its full key, such as `forward.offer`.
-    pub key: String,
-    /// The file and line of the ignored value; `default` if the line was just removed.
-    pub ignored: String,
-    /// The file and line of the value in force.
-    pub by: String,
-}
-
-impl From<kith_settings::OverriddenSetting> for Overridden {
-    fn from(setting: kith_settings::OverriddenSetting) -> Overridden {
-        Overridden { key: setting.key.into(), ignored: setting.ignored, by: setting.by }
-    }
-}
-
-impl From<messages::Reloaded> for Reload {
-    fn from(done: messages::Reloaded) -> Reload {
-        let overridden = done.overridden.into_iter().map(Overridden::from).collect();
-        Reload { applied: done.applied, needs_restart: done.needs_restart, overridden }
-    }
-}
-
 /// Response to `config`: the effective settings, in the order of `default.toml`, secrets redacted.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use kith_actors::messages::{
-    Amounts, ClientRow, File, ForwardRow, ForwardSource, ForwardUsage, ForwardsReport, LinkPhase,
-    MailFigures, OfferRow, PeerRow, PiecesView, Receiver, RelayStanding, Relays, ShownFolder,
-    ShownReplica, TraceReport, Transfer,
+    Amounts, ClientRow, File, ForwardRow, ForwardSource, ForwardUsage, ForwardsReport, MailFigures,
+    OfferRow, PeerRow, PiecesView, Receiver, RelayStanding, Relays, ShownFolder, ShownReplica,
+    TraceReport, Transfer,
 };
 use kith_base::wire::bounded::{List, Text};
 use kith_folders::entry::{Content, Kind};
@@ -21,6 +21,7 @@ use kith_folders::{FolderId, FolderKey, FolderRow};
 use kith_mail::LetterId;
 use kith_mail::rows::{Conversation, InLetter, LetterState, OutLetter};
 use kith_mesh::NodeId;
+use kith_mesh::peers::{LinkPhase, Nat};
 use kith_mesh::record::{Card, Direction};
 use kith_mesh::view::{LinkView, NodeState, NodeView, View};
 use kith_pieces::FileId;
@@ -30,7 +31,7 @@ use kith_settings::ExplainedSetting;
 use kith_store::folders::{Conflict, FoundFile, Leftovers, LostVersion, TrashedFile};
 use kith_store::replicas::HostedRow;
 
-use super::shapes::{Health, HexId, NatWord, Status};
+use super::shapes::{Health, HexId, Status};
 
 pub fn id(seed: u8) -> NodeId {
     NodeId([seed.wrapping_mul(17); 32])
@@ -95,7 +96,7 @@ pub fn status() -> Status {
         clock: None,
         counters: Default::default(),
         router: None,
-        nat: NatWord::KeepsPorts,
+        nat: Nat::KeepsPorts,
         low_power: false,
     }
 }
@@ -485,6 +486,7 @@ pub fn conflict() -> Conflict {
         root: "/srv/notes".into(),
         path: "/srv/notes/todo.txt".into(),
         current: stayed,
+        copy_path: lost.path.clone().into(),
         copy: lost,
         lost: kith_folders::index::Seen { kind: file_version().kind, modified_ns: 0 },
         texts: Ok(["milk\n".into(), "tea\u{1b}\n".into()]),

@@ -3,11 +3,10 @@
 pub(super) mod catalog;
 
 use actix_web::web;
-use kith_actors::messages::{ChangeSetting, SettingsWanted};
+use kith_actors::messages::{ChangeSetting, Reloaded, SettingsWanted};
 use serde::{Deserialize, Serialize};
 
 use super::operation::operations;
-use super::requests::Reload;
 use crate::common::answers::{Answer, answer, ask};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
@@ -21,7 +20,7 @@ operations! {
     ///
     /// The new value is saved in `settings.toml` in the state directory. It has precedence over the settings files, but not
     /// over environment variables and flags. This request also reads the settings files again, but does not change them.
-    change_setting: post "/api/v1/settings" (AskSetting) -> Reload;
+    change_setting: post "/api/v1/settings" (AskSetting) -> Reloaded;
         [tag = "steer"] 200 "what was applied, and what needs a restart", 409 "the request was refused";
 }
 
@@ -126,7 +125,7 @@ fn explained(row: kith_settings::ExplainedSetting) -> ExplainedSetting {
 async fn change_setting(
     context: web::Data<ApiContext>,
     body: web::Json<AskSetting>,
-) -> Answer<Reload> {
+) -> Answer<Reloaded> {
     let AskSetting { key, value } = body.into_inner();
     let what = format!("{key} was not changed");
     let message = ChangeSetting { key, value };

@@ -1,8 +1,10 @@
 //! The verbs that change something. Each prints the result.
 
+use kith_actors::messages::Reloaded;
 use kith_api::op;
 use kith_api::operation::Request;
-use kith_api::requests::{AskConnect, AskFile, AskShout, AskWho, Overridden, Reload, Steered};
+use kith_api::requests::{AskConnect, AskFile, AskShout, AskWho, Steered};
+use kith_settings::OverriddenSetting;
 use kith_text::program::KITH;
 use kith_text::typed::name_part;
 use kith_text::{escape, escape_to};
@@ -137,7 +139,7 @@ fn change_node(
     })
 }
 
-fn reload(done: &Reload) -> String {
+fn reload(done: &Reloaded) -> String {
     let list = |word: &str, keys: &[String]| match keys {
         [] => String::new(),
         keys => format!("\n{word}: {}", escape_to(&keys.join(", "), COLUMNS_MAX)),
@@ -152,8 +154,8 @@ fn reload(done: &Reload) -> String {
 }
 
 /// A line for each setting that the web UI overrides, and one that says how to drop an override.
-fn overridden(settings: &[Overridden]) -> String {
-    let line = |Overridden { key, ignored, by }: &Overridden| {
+fn overridden(settings: &[OverriddenSetting]) -> String {
+    let line = |OverriddenSetting { key, ignored, by }: &OverriddenSetting| {
         let line = if key == "tags" {
             format!("{key} (from {ignored}) has no effect until you run {KITH} tag --reset")
         } else {

@@ -10,9 +10,10 @@ use std::time::{Duration, Instant};
 
 use kith_api::op;
 use kith_api::requests::{AskGet, AskShare, Begun, ShareBegun};
-use kith_api::shapes::{HexFile, Kind, Phase, Shaped, Transfer};
+use kith_api::shapes::{HexFile, Kind, Shaped, Transfer};
 use kith_os::{canonical, names_directory, shell};
 use kith_pieces::FileId;
+use kith_pieces::rows::TransferPhase;
 use kith_pieces::ticket::{PASTED_BYTES_MAX, Ticket};
 use kith_text::program::KITH;
 use kith_text::typed::decode;
@@ -382,7 +383,7 @@ fn wait(
         (name, _) => format!("cannot {verb} {name}"),
     };
     match last.phase {
-        Phase::Failed => {
+        TransferPhase::Failed => {
             // If some files could not be stored, a program may need both the result and the error.
             if follow.json
                 && kind == Kind::Get
@@ -393,7 +394,7 @@ fn wait(
             }
             Err(CliError::new(Exit::Failed, what, last.problem.unwrap_or_default(), ""))
         }
-        Phase::Stopped => {
+        TransferPhase::Stopped => {
             let why = format!("transfer {} was stopped", last.transfer);
             let remedy = "run the same command again to resume";
             Err(CliError::new(Exit::Failed, what, why, remedy))

@@ -1,9 +1,10 @@
 //! `status`, `mute` and `unmute`.
 
-use kith_api::health::{AskMute, HealthVerdict, NetworkHealth, Problem};
+use kith_api::health::{AskMute, NetworkHealth, Problem};
 use kith_api::op;
 use kith_api::operation::Request;
 use kith_api::shapes::{Health, Status};
+use kith_health::Verdict;
 use kith_store::unix_ms;
 use serde::de::DeserializeOwned;
 
@@ -27,7 +28,7 @@ pub fn status(client: &Client, args: &StatusArgs, style: TerminalStyle) -> Resul
 
 fn is_well(health: &NetworkHealth) -> bool {
     let mut devices = health.devices.iter();
-    devices.all(|one| one.online && one.has_report && one.health != HealthVerdict::Unknown)
+    devices.all(|one| one.online && one.has_report && one.health != Verdict::Unknown)
         && !health.problems.iter().any(Problem::counts)
 }
 

@@ -8,6 +8,7 @@ use jiff::tz::TimeZone;
 use kith_api::hooks::{AskHookTest, ConfiguredHook, HookTests, Hooks};
 use kith_api::op;
 use kith_api::shapes::Missed;
+use kith_base::text::variant_name;
 use kith_store::unix_ms;
 use kith_text::program::KITH;
 use kith_text::typed::folded;
@@ -56,7 +57,9 @@ fn follow(flags: &Flags, args: &EventsArgs) -> Result<(), CliError> {
                 .map_err(|error| CliError::output(&error))?;
             continue;
         }
-        if !args.events.is_empty() && !args.events.iter().any(|kind| kind.as_str() == event.name) {
+        if !args.events.is_empty()
+            && !args.events.iter().any(|kind| variant_name(kind) == event.name)
+        {
             continue;
         }
         let line = if args.json { event.data } else { event_line(&parse(&event.data)?, &zone) };
@@ -166,7 +169,7 @@ fn how_to_add() -> String {
 
 /// The events of a hook, with its filters.
 fn triggers(hook: &ConfiguredHook) -> String {
-    let events: Vec<&str> = hook.events.iter().map(|kind| kind.as_str()).collect();
+    let events: Vec<&str> = hook.events.iter().map(variant_name).collect();
     let filters = [&hook.nodes[..], &hook.folders, &hook.tags, &hook.topics, &hook.allow].concat();
     if filters.is_empty() {
         events.join(", ")

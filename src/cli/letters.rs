@@ -9,8 +9,10 @@ use kith_api::letters::TEXT_BYTES_MAX;
 use kith_api::op;
 use kith_api::pieces::WAIT_MS_MAX;
 use kith_api::requests::{AskAcknowledge, AskPush, Came};
-use kith_api::shapes::{Graph, HexId, Inbox, Letter, LetterState, Pushed, Received, Shaped};
+use kith_api::shapes::{Graph, HexId, Inbox, Letter, Pushed, Received, Shaped};
+use kith_base::text::variant_name;
 use kith_mail::order::in_written_order;
+use kith_mail::rows::LetterState;
 use kith_store::unix_ms;
 use kith_text::escape_to;
 use kith_text::program::KITH;
@@ -222,7 +224,7 @@ fn wait(
         let Some(wait_ms) = wait_ms_until(until).or(last_chance.take()) else {
             let why = format!(
                 "{prefix}the message is {}, and delivery continues in the background",
-                letter.state.as_str()
+                variant_name(letter.state)
             );
             let remedy = format!("{KITH} messages show {} shows its status", id.short());
             return Err(CliError::new(Exit::TimedOut, "timed out", why, &remedy));
@@ -237,7 +239,7 @@ fn wait(
         LetterState::Expired | LetterState::Failed => {
             let what = format!("the delivery of message {} is not confirmed", id.short());
             let why = match letter.why.as_str() {
-                "" => format!("it has {}", letter.state.as_str()),
+                "" => format!("it has {}", variant_name(letter.state)),
                 why => why.to_owned(),
             };
             let remedy = format!("{KITH} messages show {} has the details", id.short());

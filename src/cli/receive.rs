@@ -7,9 +7,8 @@ use std::time::{Duration, Instant};
 
 use kith_api::op;
 use kith_api::requests::Came;
-use kith_api::shapes::{
-    AskReceive, Deliveries, Delivery, DeliveryState, HexFile, HexId, HexLetter, Transfer,
-};
+use kith_api::shapes::{AskReceive, Deliveries, Delivery, HexFile, HexId, HexLetter, Transfer};
+use kith_pieces::deliveries::DeliveryState;
 use kith_pieces::ticket::Ticket;
 use kith_text::program::KITH;
 use kith_text::size;

@@ -9,8 +9,9 @@ use std::time::{Duration, Instant};
 
 use kith_api::op;
 use kith_api::requests::{AskPush, AskShare};
-use kith_api::shapes::{Delivery, DeliveryState, HexLetter, Pushed, Transfer};
+use kith_api::shapes::{Delivery, HexLetter, Pushed, Transfer};
 use kith_os::shell::expand_wildcards;
+use kith_pieces::deliveries::DeliveryState;
 use kith_pieces::ticket::Ticket;
 use kith_text::program::KITH;
 use serde::Serialize;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use kith_api::folders::{Folders, quantity};
 use kith_api::op;
-use kith_api::shapes::{Deliveries, Delivery, DeliveryState, NodeState, Peer};
+use kith_api::shapes::{Deliveries, Delivery, NodeState, Peer};
+use kith_pieces::deliveries::DeliveryState;
 use kith_store::unix_ms;
 use kith_text::escape;
 use kith_text::program::KITH;

@@ -7,7 +7,6 @@ use std::borrow::Cow;
 use std::fs;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io::{self, ErrorKind};
-use std::ops::Deref;
 use std::path::Path;
 
 use crate::access::Access;

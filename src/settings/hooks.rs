@@ -9,11 +9,13 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use kith_base::text::variant_name;
 use kith_mesh::NodeId;
 use kith_mesh::query::QueryHandler;
 use kith_mesh::tags::{BadTag, BadTagName, Keyword, TagFilter};
 use kith_os::ownership::check_protected;
 use serde::{Deserialize, Serialize};
+use strum::VariantArray;
 use toml::Value;
 use toml::de::{DeTable, DeValue};
 use utoipa::ToSchema;
@@ -39,7 +41,7 @@ const TIMEOUT: ValueType = ValueType::Seconds { least: 0.1, most: 86_400.0 };
 const PROTECTED_PARENTS: usize = 2;
 
 /// The type of an event.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema, VariantArray)]
 #[serde(rename_all = "kebab-case")]
 pub enum EventKind {
     /// A node has been away for the hold time.
@@ -89,31 +91,6 @@ pub enum EventKind {
 }
 
 impl EventKind {
-    pub const ALL: [EventKind; 22] = [
-        EventKind::NodeDown,
-        EventKind::NodeUp,
-        EventKind::Offline,
-        EventKind::Online,
-        EventKind::FolderSynced,
-        EventKind::FolderConflict,
-        EventKind::FolderProblem,
-        EventKind::FolderOffered,
-        EventKind::MessageReceived,
-        EventKind::FileReceived,
-        EventKind::NodeJoined,
-        EventKind::TagsChanged,
-        EventKind::MemberAdded,
-        EventKind::MemberRemoved,
-        EventKind::MemberRenamed,
-        EventKind::Broadcast,
-        EventKind::BroadcastMissed,
-        EventKind::Query,
-        EventKind::Started,
-        EventKind::Problem,
-        EventKind::ProblemEnded,
-        EventKind::ProblemReminder,
-    ];
-
     /// The types that report a change of the devices at once.
     pub const OF_DEVICES: [EventKind; 5] = [
         EventKind::NodeJoined,
@@ -123,36 +100,8 @@ impl EventKind {
         EventKind::MemberRenamed,
     ];
 
-    /// The name in configuration files, commands and JSON.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            EventKind::NodeDown => "node-down",
-            EventKind::NodeUp => "node-up",
-            EventKind::Offline => "offline",
-            EventKind::Online => "online",
-            EventKind::FolderSynced => "folder-synced",
-            EventKind::FolderConflict => "folder-conflict",
-            EventKind::FolderProblem => "folder-problem",
-            EventKind::FolderOffered => "folder-offered",
-            EventKind::MessageReceived => "message-received",
-            EventKind::FileReceived => "file-received",
-            EventKind::NodeJoined => "node-joined",
-            EventKind::TagsChanged => "tags-changed",
-            EventKind::MemberAdded => "member-added",
-            EventKind::MemberRemoved => "member-removed",
-            EventKind::MemberRenamed => "member-renamed",
-            EventKind::Broadcast => "broadcast",
-            EventKind::BroadcastMissed => "broadcast-missed",
-            EventKind::Query => "query",
-            EventKind::Started => "started",
-            EventKind::Problem => "problem",
-            EventKind::ProblemEnded => "problem-ended",
-            EventKind::ProblemReminder => "problem-reminder",
-        }
-    }
-
     pub fn named(name: &str) -> Option<EventKind> {
-        EventKind::ALL.into_iter().find(|kind| kind.as_str() == name)
+        EventKind::VARIANTS.iter().copied().find(|kind| variant_name(kind) == name)
     }
 
     /// Whether events of this type depend on the hold time.
@@ -199,7 +148,7 @@ impl EventKind {
 
 impl fmt::Display for EventKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
+        f.pad(variant_name(self))
     }
 }
 
@@ -273,7 +222,7 @@ enum Mistake {
     MisspeltKey(&'static str),
     #[error("missing; every hook needs an event and a command")]
     Missing,
-    #[error("unknown event {0}; expected {all}", all = EventKind::ALL.map(EventKind::as_str).join(", "))]
+    #[error("unknown event {0}; expected {all}", all = Vec::from_iter(EventKind::VARIANTS.iter().map(variant_name)).join(", "))]
     UnknownEvent(String),
     #[error("expected a non-empty string, or a list of strings, without NUL characters")]
     NotStrings,

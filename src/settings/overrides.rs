@@ -1,14 +1,18 @@
 //! Finds values in the user's files that have no effect, because a setting chosen in the web UI overrides them.
 
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
 use super::load::Loaded;
 use super::merge::EffectiveValue;
 use super::table::ROWS;
 
-/// A setting whose value in the user's files has no effect.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A setting whose value in the files has no effect. `POST settings` with a null value drops the override.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Overridden)]
 pub struct OverriddenSetting {
-    /// The full dotted key.
-    pub key: &'static str,
+    /// Its full key, such as `forward.offer`.
+    pub key: String,
     /// The file and line of the ignored value; `default` if the line was just removed.
     pub ignored: String,
     /// The file and line of the value in force.
@@ -24,7 +28,11 @@ pub fn overridden(old: &Loaded, new: &Loaded) -> Vec<OverriddenSetting> {
         let written = is_in_file(new, ignored)
             || old.without_chosen.get(key).is_some_and(|before| is_in_file(old, before));
         (new.is_chosen(key) && written && ignored.value != chosen.value).then(|| {
-            OverriddenSetting { key, ignored: ignored.layer.clone(), by: chosen.layer.clone() }
+            OverriddenSetting {
+                key: key.into(),
+                ignored: ignored.layer.clone(),
+                by: chosen.layer.clone(),
+            }
         })
     };
     ROWS.iter().filter_map(|row| of(row.key)).collect()

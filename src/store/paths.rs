@@ -27,6 +27,11 @@ pub fn to_text(path: &Path) -> Result<String, BadFileName> {
     Ok(parts.collect::<Result<Vec<String>, BadFileName>>()?.join(MAIN_SEPARATOR_STR))
 }
 
+/// Converts a path to text for clients. A path that [`to_text`] refuses is shown as well as possible.
+pub fn path_text(path: &Path) -> String {
+    to_text(path).unwrap_or_else(|_| path.display().to_string())
+}
+
 /// The reverse of [`to_text`].
 pub fn from_text(text: &str) -> PathBuf {
     let parts = Vec::from_iter(text.split(MAIN_SEPARATOR).map(real));

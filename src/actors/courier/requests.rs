@@ -5,6 +5,7 @@ use std::time::Instant;
 use actix::{
     ActorFutureExt, Context, Handler, MessageResult, ResponseActFuture, ResponseFuture, WrapFuture,
 };
+use kith_base::text::variant_name;
 use kith_mail::event::{AskId, Event, PushError};
 use kith_mail::rows::OutLetter;
 use kith_store::database::DbError;
@@ -205,7 +206,7 @@ impl Handler<FiguresWanted> for Courier {
             relays: states.map(standing).to_vec(),
             mailboxes: core.mailboxes().len() as u64,
             kept: core.kept(),
-            under_way: under_way.iter().map(|(state, n)| (state.as_str(), *n)).collect(),
+            under_way: under_way.iter().map(|(state, n)| (variant_name(state), *n)).collect(),
             packets_waiting: core.packets_waiting() as u64,
             amounts: self.store.amounts(),
             counters: core.counters(),

@@ -12,6 +12,7 @@ use kith_mesh::access::{Access, AccessHold, Roster};
 use kith_mesh::view::View;
 use kith_settings::{DEFAULT_HOLD, Hook, HookCommand, Sources, load};
 use serde_json::Value;
+use strum::VariantArray;
 use tempfile::TempDir;
 use tokio::sync::watch;
 
@@ -306,7 +307,7 @@ fn filters_match_names_ids_and_paths() {
         ("x", "/srv", synced, false),
     ] {
         let hook = Hook {
-            events: EventKind::ALL.into(),
+            events: EventKind::VARIANTS.into(),
             nodes: vec![node.into()],
             folders: vec![folder.into()],
             ..hook("")
@@ -318,7 +319,7 @@ fn filters_match_names_ids_and_paths() {
 #[test]
 fn the_variables_are_documented_and_do_not_confuse_kith_inside_a_hook() {
     let manual = include_str!("../../../docs/reference/hooks.md");
-    for kind in EventKind::ALL {
+    for &kind in EventKind::VARIANTS {
         assert!(manual.contains(&format!("`{kind}`")), "{kind}");
         let event = sample(kind, &hook(""));
         assert_eq!((event.event, event.test), (kind, true));

@@ -11,7 +11,9 @@ use kith_mesh::query::{Query, QueryProgress};
 pub use kith_mesh::route::TraceReport;
 use kith_mesh::tags::{Keyword, Tags};
 use kith_settings::{ExplainedSetting, OverriddenSetting};
+use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
+use utoipa::ToSchema;
 
 /// To the PeerRegistry: list all known peers, linked or not.
 #[derive(Message)]
@@ -205,12 +207,15 @@ pub struct ChangeSetting {
 #[rtype(result = "Result<Reloaded, Refused>")]
 pub struct Reload;
 
-/// The keys of the settings that a reload has changed.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// Response to `reload` and `POST settings`: the keys of the changed settings.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Reload)]
 pub struct Reloaded {
-    /// The keys that were applied at once.
+    /// Settings that were applied at once.
     pub applied: Vec<String>,
+    /// Settings that take effect after a restart.
     pub needs_restart: Vec<String>,
-    /// The settings whose values in the files have no effect, because the web UI overrides them.
+    /// Settings whose values in the files have no effect, because `POST settings` has set them.
+    #[serde(default)]
     pub overridden: Vec<OverriddenSetting>,
 }

@@ -8,7 +8,9 @@ use kith_store::web_grants::WebGrant;
 use kith_streams::StreamTarget;
 use kith_streams::forward_spec::ForwardSpec;
 use kith_streams::offer::PortOffer;
+use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
+use utoipa::ToSchema;
 
 use super::Refused;
 
@@ -110,11 +112,13 @@ pub struct ForwardsReport {
 }
 
 /// Where a forward or an offer is defined.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+#[schema(as = DefinedIn)]
 pub enum ForwardSource {
     /// Nowhere: it lasts until the daemon stops.
     Temporary,
-    /// In the state directory.
+    /// In the state directory, by a command.
     Saved,
     /// In the settings.
     Settings,

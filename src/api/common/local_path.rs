@@ -27,7 +27,7 @@ fn expand_with(text: &str, home: fn() -> Option<PathBuf>) -> Result<Cow<'_, str>
     let Some(home) = home() else {
         return Err(Failure::usage("kith has no home directory", "use an absolute path"));
     };
-    let expanded = format!("{}{rest}", portable(&home).trim_end_matches(is_separator));
+    let expanded = format!("{}{rest}", paths::path_text(&home).trim_end_matches(is_separator));
     Ok(if expanded.is_empty() { "/".into() } else { expanded.into() })
 }
 
@@ -57,11 +57,6 @@ pub(crate) fn absolute(text: &str) -> Result<PathBuf, Failure> {
 pub(crate) fn name_or_path(text: &str) -> Result<PathBuf, Failure> {
     let text = expand_home(text)?;
     Ok(absolute(&text).unwrap_or_else(|_| PathBuf::from(&*text)))
-}
-
-/// Converts a path to text. [`absolute`] converts the text back to the same path.
-pub(crate) fn portable(path: &Path) -> String {
-    paths::to_text(path).unwrap_or_else(|_| path.display().to_string())
 }
 
 #[cfg(test)]

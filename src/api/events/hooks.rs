@@ -8,6 +8,7 @@ use actix_web::{HttpRequest, HttpResponse, web};
 use bytes::Bytes;
 use futures_util::stream;
 use kith_actors::hooks::Event;
+use kith_base::text::variant_name;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::broadcast::{self, error::RecvError};
 
@@ -50,7 +51,7 @@ impl Subscriber {
         let mut text = String::new();
         tokio::select! {
             received = self.events.recv() => match received {
-                Ok(received) => event(received.event.as_str(), &*received, &mut text),
+                Ok(received) => event(variant_name(received.event), &*received, &mut text),
                 Err(RecvError::Lagged(count)) => event("missed", Missed { count }, &mut text),
                 Err(RecvError::Closed) => return None,
             },

@@ -5,11 +5,12 @@ use std::path::Path;
 use actix_web::web;
 use kith_actors::messages::Refused;
 use kith_store::local_files;
+use kith_store::paths::path_text;
 use serde::{Deserialize, Serialize};
 
 use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::failure::Failure;
-use crate::common::local_path::{absolute, home, portable};
+use crate::common::local_path::{absolute, home};
 use crate::operation::operations;
 
 operations! {
@@ -64,15 +65,15 @@ async fn browse(query: web::Query<BrowseQuery>) -> Answer<Directory> {
         Some(path) => absolute(path)?,
         None => home().unwrap_or_else(|| "/".into()),
     };
-    let (path, parent) = (portable(&dir), dir.parent().map(portable));
+    let (path, parent) = (path_text(&dir), dir.parent().map(path_text));
     let listed = on_disk(move || local_files::list(&dir)).await;
     let listing = listed.map_err(|error| {
         Failure::refused(&format!("cannot open {path}"), Refused { why: error.to_string() })
     })?;
-    let name = |path: &Path| path.file_name().map(|name| portable(Path::new(name)));
+    let name = |path: &Path| path.file_name().map(|name| path_text(Path::new(name)));
     let entry = |entry: local_files::DirEntry| DirectoryEntry {
         name: name(&entry.path).unwrap_or_default(),
-        path: portable(&entry.path),
+        path: path_text(&entry.path),
         directory: entry.directory,
         bytes: entry.bytes,
         modified_ms: entry.modified_ms,

@@ -15,6 +15,7 @@ use kith_pieces::FileId;
 use kith_pieces::event::TransferId;
 use kith_pieces::ticket::Ticket;
 use kith_store::local_files;
+use kith_store::paths::path_text;
 use kith_text::program::KITH;
 use serde::Deserialize;
 use tokio::time::timeout;
@@ -24,7 +25,7 @@ use super::resolve_file;
 use crate::common::answers::{Answer, answer, ask, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
-use crate::common::local_path::{absolute, portable};
+use crate::common::local_path::absolute;
 use crate::messages::correspondents;
 use crate::operation::operations;
 use crate::requests::{AskFile, AskGet, AskShare, Begun, Forgotten, ShareBegun, UploadedCopy};
@@ -227,7 +228,7 @@ pub(crate) fn check_wait(wait_ms: u64) -> Result<(), Failure> {
 }
 
 fn is_over(transfer: &messages::Transfer) -> bool {
-    crate::shapes::Phase::from(transfer.row.phase).is_over()
+    transfer.row.phase.is_over()
 }
 
 /// Waits for a view that matches `wanted`; `None` on timeout or shutdown.
@@ -296,7 +297,7 @@ async fn uploaded(context: web::Data<ApiContext>, named: web::Path<Named>) -> An
     let found = resolve_file::resolve(&named.file, &context.pieces().files);
     let file = found.map_err(|error| Failure::which(&named.file, error))?;
     let path = uploaded_copy(&context, file).await?;
-    answer(UploadedCopy { path: path.as_deref().map(portable) })
+    answer(UploadedCopy { path: path.as_deref().map(path_text) })
 }
 
 async fn forget(context: web::Data<ApiContext>, body: web::Json<AskFile>) -> Answer<Forgotten> {

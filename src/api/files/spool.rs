@@ -3,13 +3,13 @@
 use actix_web::web;
 use bytes::Bytes;
 use kith_actors::messages::Refused;
+use kith_store::paths::path_text;
 use kith_store::pieces::Spool;
 use serde::{Deserialize, Serialize};
 
 use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
-use crate::common::local_path::portable;
 use crate::operation::operations;
 
 operations! {
@@ -59,5 +59,5 @@ async fn spool_part(
         .map(Spool::of)
         .ok_or_else(|| refusal("this daemon has none".into()))?;
     let path = on_disk(move || spool.append(number, &name, at, &part)).await;
-    answer(Spooled { path: portable(&path.map_err(|error| refusal(error.to_string()))?) })
+    answer(Spooled { path: path_text(&path.map_err(|error| refusal(error.to_string()))?) })
 }

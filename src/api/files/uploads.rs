@@ -7,6 +7,7 @@ use actix_web::http::StatusCode;
 use actix_web::{HttpResponse, web};
 use bytes::Bytes;
 use kith_actors::messages::{Refused, Share};
+use kith_store::paths::path_text;
 use kith_store::uploads::{UploadError, UploadId, Uploads};
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +15,6 @@ use super::pieces::recipient;
 use crate::common::answers::{Answer, answer, ask};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
-use crate::common::local_path::portable;
 use crate::http::bodies::BODY_BYTES_MAX;
 use crate::operation::operations;
 use crate::shapes::{HexId, Shaped};
@@ -203,7 +203,7 @@ async fn share_upload(
     super::pieces::check_replica(&context, to, false).await?;
     let number = numbered.upload;
     let path = on_disk(&context, move |uploads| uploads.finish(number)).await?;
-    let shown = portable(&path);
+    let shown = path_text(&path);
     let begun = ask("exchange", &context.services.share, Share { path, to }).await?;
     let transfer = begun.map_err(|why| Failure::refused(&format!("cannot share {shown}"), why))?;
     let shared = SharedUpload { path: shown, transfer, recipient: to.map(HexId), warning };

@@ -10,17 +10,17 @@ use kith_actors::messages::{
 use kith_folders::entry::Content;
 use kith_folders::git::GitFile;
 use kith_folders::restore::{RestoreOptions, Select, Versions};
-use kith_store::folders::{Conflict, ConflictError, MergeArea, NotText, Resolution};
+use kith_store::folders::{Conflict, ConflictError, FoundFile, MergeArea, NotText, Resolution};
+use kith_store::paths::path_text;
 use kith_store::paths::shared;
 use serde::{Deserialize, Serialize};
 
 use super::git::diverged;
-use super::leftovers::FoundFile;
 use super::merge::{difference, has_content, merge, merge_additions, rebuild};
 use crate::common::answers::{Answer, answer, ask_patiently, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
-use crate::common::local_path::{absolute, portable};
+use crate::common::local_path::absolute;
 use crate::operation::operations;
 
 operations! {
@@ -141,8 +141,7 @@ async fn folder_conflict(
     let not_text = texts.as_ref().err().map(ToString::to_string);
     let diff = on_disk(move || Ok(texts.ok().map(|[current, copy]| difference(&current, &copy))));
     let diff = diff.await.map_err(|error| refusal(&what, &error, ""))?;
-    let current = current.map(FoundFile::from);
-    answer(ConflictSides { current, copy: copy.into(), diff, not_text, state })
+    answer(ConflictSides { current, copy, diff, not_text, state })
 }
 
 async fn resolve_conflict(
@@ -167,17 +166,15 @@ async fn resolve_conflict(
             })?)
         }
     };
-    let Conflict { path, current, copy, state, .. } = conflict;
-    let discarded = [
-        current.filter(|_| body.keep != Keep::Current),
-        (body.keep != Keep::Copy).then(|| copy.clone()),
-    ];
-    let message = ResolveConflict { copy: copy.path, state, resolution };
+    let Conflict { path, current, copy, copy_path, state, .. } = conflict;
+    let discarded =
+        [current.filter(|_| body.keep != Keep::Current), (body.keep != Keep::Copy).then_some(copy)];
+    let message = ResolveConflict { copy: copy_path, state, resolution };
     let done =
         ask_patiently(&context, "folders", &context.services.resolve_conflict, message).await?;
     done.map_err(|why| Failure::refused(&what, why))?;
-    let discarded = discarded.into_iter().flatten().map(|file| portable(&file.path)).collect();
-    answer(Resolved { path: portable(&path), discarded })
+    let discarded = discarded.into_iter().flatten().map(|file| file.path).collect();
+    answer(Resolved { path: path_text(&path), discarded })
 }
 
 fn refusal(what: &str, why: &impl ToString, remedy: &str) -> Failure {
@@ -190,7 +187,7 @@ async fn read(context: &ApiContext, path: &str, what: &str) -> Result<Conflict, 
     let conflict = found.map_err(|why| Failure::refused(what, why))?;
     // Keeping one side of a branch or stash would drop the commits of the other.
     let copy =
-        conflict.copy.path.strip_prefix(&conflict.root).ok().and_then(|path| shared(path).ok());
+        conflict.copy_path.strip_prefix(&conflict.root).ok().and_then(|path| shared(path).ok());
     let branch = copy.filter(|copy| {
         GitFile::of(copy).is_some_and(|file| file.branch().is_some() || file.is_stash())
     });
@@ -262,7 +259,7 @@ async fn fetch(
 ) -> Result<String, Unmerged> {
     let root = conflict.root.clone();
     let area = on_disk(move || MergeArea::cleared(&root)).await?;
-    let to = Some(portable(area.path()));
+    let to = Some(path_text(area.path()));
     let options = RestoreOptions { select: Select::Number(number), to, dry_run: false };
     let message = RestoreFile { path: conflict.path.clone(), options };
     let report = ask_patiently(context, "folders", &context.services.restore_file, message).await;

@@ -17,6 +17,7 @@ use kith_folders::entry::Content;
 use kith_folders::sqlite::{JOURNAL, LOG, may_be_database};
 use kith_store::local_files;
 use kith_store::paths;
+use kith_store::paths::path_text;
 use serde::{Deserialize, Serialize};
 
 use super::AskAboutFolder;
@@ -25,7 +26,7 @@ use super::reader::Reader;
 use crate::common::answers::{Answer, answer, ask_patiently, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
-use crate::common::local_path::{absolute, expand_home, portable};
+use crate::common::local_path::{absolute, expand_home};
 use crate::files::save::{disposition, ranged, read};
 use crate::operation::operations;
 
@@ -259,7 +260,7 @@ async fn local(
     head: impl Fn(HttpResponseBuilder) -> HttpResponseBuilder,
 ) -> Result<HttpResponse, Failure> {
     let path = paths::below(&found.root, &found.path);
-    let shown = portable(&path);
+    let shown = path_text(&path);
     let opened = on_disk(move || {
         let path = local_files::find_below(&[found.root], &path)?;
         // Opening a pipe would wait for its writer.

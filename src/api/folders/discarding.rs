@@ -3,12 +3,13 @@
 use actix_web::http::StatusCode;
 use actix_web::web;
 use kith_actors::messages::{FolderAction, FoldersWanted, ShownFolder};
+use kith_folders::status::Action;
 use kith_text::first_few;
 use serde::{Deserialize, Serialize};
 
 use super::control::{FolderResult, act};
 use super::list::described;
-use super::{Folder, LocalChange, PathAction, current, find, quantity};
+use super::{Folder, LocalChange, current, find, quantity};
 use crate::common::answers::{Answer, answer, ask};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
@@ -72,7 +73,7 @@ async fn revert_folder(
         folder.map(|folder| (folder.local_changes, folder.local_paths)).unwrap_or_default();
     let mut unseen = body.shown.as_ref().map(|shown| unseen(&changes, shown)).unwrap_or_default();
     let is_cut = count > changes.len() as u64
-        && changes.last().is_some_and(|last| last.action != PathAction::Deleted);
+        && changes.last().is_some_and(|last| last.action != Action::Deleted);
     let more = body.shown_count.map_or(0, |shown| count.saturating_sub(shown));
     if unseen.is_empty() && is_cut && more > 0 {
         unseen.push(quantity(more, "file"));
@@ -88,7 +89,7 @@ async fn revert_folder(
 
 /// The added and modified files that the user has not seen. Reverting a deletion discards nothing.
 fn unseen(changes: &[LocalChange], shown: &[LocalChange]) -> Vec<String> {
-    let edits = changes.iter().filter(|change| change.action != PathAction::Deleted);
+    let edits = changes.iter().filter(|change| change.action != Action::Deleted);
     edits.filter(|change| !shown.contains(change)).map(|change| change.path.clone()).collect()
 }
 

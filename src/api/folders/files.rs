@@ -10,6 +10,7 @@ use kith_folders::is_conflict;
 use kith_store::local_files::page::{
     self, LocalItem, LocalItemKind, LocalPosition, LocalSelection,
 };
+use kith_store::paths::path_text;
 use serde::{Deserialize, Serialize};
 
 use super::list::described;
@@ -17,7 +18,7 @@ use super::lookup::find;
 use crate::common::answers::{Answer, answer, ask, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
-use crate::common::local_path::{expand_home, portable};
+use crate::common::local_path::expand_home;
 use crate::operation::operations;
 
 const LIMIT: usize = 200;
@@ -132,7 +133,7 @@ async fn folder_files(
     let selection = query.selection()?;
     let parts = query.parts()?;
     let root = root_of(&context, &query.folder).await?;
-    let folder = portable(&root);
+    let folder = path_text(&root);
     let dir = parts.join("/");
     let page = on_disk(move || page::read(&root, &parts, &selection)).await;
     let page = page.map_err(|error| cannot_list(&Path::new(&folder).join(&dir), &error))?;
@@ -168,11 +169,11 @@ fn cannot_list(path: &Path, error: &io::Error) -> Failure {
 }
 
 fn entry(entry: &LocalItem) -> FolderEntry {
-    let name = portable(entry.path.file_name().unwrap_or_default().as_ref());
+    let name = path_text(entry.path.file_name().unwrap_or_default().as_ref());
     FolderEntry {
         conflict: is_conflict(&name),
         name,
-        path: portable(&entry.path),
+        path: path_text(&entry.path),
         kind: match entry.kind {
             LocalItemKind::File => FolderEntryKind::File,
             LocalItemKind::Directory => FolderEntryKind::Directory,

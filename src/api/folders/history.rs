@@ -8,18 +8,20 @@ use kith_actors::messages::{
 };
 use kith_folders::entry::Kind;
 use kith_folders::restore::{FileVersion, RestoreOptions, Select};
+use kith_folders::status::Action;
 use kith_mesh::NodeId;
 use kith_mesh::view::View;
+use kith_store::paths::path_text;
 use kith_store::unix_ms;
 use serde::{Deserialize, Serialize};
 
+use super::FolderMember;
 use super::content::{content_id, media_type};
 use super::list::labelled;
-use super::{FolderMember, PathAction};
 use crate::common::answers::{Answer, answer, ask, ask_patiently};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
-use crate::common::local_path::{absolute, expand_home, portable};
+use crate::common::local_path::{absolute, expand_home};
 use crate::operation::operations;
 
 /// How far in the future a time may be, in milliseconds. The daemon's clock and the wall clock differ a little.
@@ -199,7 +201,7 @@ pub struct FolderChange {
     /// The path in the folder.
     pub path: String,
     /// What happened.
-    pub action: PathAction,
+    pub action: Action,
     /// The name of the node that made the change.
     pub by: String,
     /// The size of the file afterwards, in bytes.
@@ -213,7 +215,7 @@ async fn restore_file(
     let to = body.to.as_deref().map(absolute).transpose()?;
     let options = RestoreOptions {
         select: selection(&body)?,
-        to: to.as_deref().map(portable),
+        to: to.as_deref().map(path_text),
         dry_run: body.dry_run,
     };
     let message = RestoreFile { path: absolute(&body.path)?, options };

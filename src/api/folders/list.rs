@@ -3,12 +3,10 @@
 use actix_web::web;
 use kith_actors::messages::{FoldersWanted, ShownFolder};
 use kith_folders::FolderRow;
-use kith_folders::copies::FolderActivity;
 use kith_folders::problem::with_reason;
 use kith_folders::safety::Safety;
 use kith_folders::status::{
-    Action, AfterRemoval, HeldDirectory, HistoryUsage, HoldReason, MassChange, MemberStatus,
-    Polling, Presence, StopReason,
+    Action, AfterRemoval, HeldDirectory, MassChange, MemberStatus, Polling, Presence, StopReason,
 };
 use kith_health::discount_copies;
 use kith_mesh::NodeId;
@@ -22,15 +20,14 @@ use super::notices::{doubts, notices, unanswered};
 use super::offers::offers;
 use super::roster::OfferState;
 use super::shapes::{
-    ChangesAfterRemoval, Folder, FolderAccess, FolderHistory, FolderHold, FolderMember,
-    FolderSafety, FolderState, FolderStop, Folders, HoldCause, LocalChange, MassChangeAlert,
-    MemberPresence, MemberProgress, PathAction, PollingReason,
+    ChangesAfterRemoval, Folder, FolderAccess, FolderMember, FolderSafety, FolderStop, Folders,
+    LocalChange, MassChangeAlert, MemberProgress,
 };
 use crate::common::answers::{Answer, answer, ask};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::operation::operations;
-use crate::shapes::{HexId, same_variants};
+use crate::shapes::HexId;
 
 operations! {
     /// Lists the synced folders, and those that are offered to this node
@@ -102,12 +99,12 @@ pub(crate) fn described(shown: ShownFolder, view: &View) -> Folder {
         members,
         local_changes: row.local.count as u64,
         local_paths: changes(row.local.paths),
-        holds: row.holds.into_iter().map(FolderHold::from).collect(),
+        holds: row.holds.into_iter().map(HeldDirectory::from).collect(),
         alerts: row.alerts.into_iter().filter(|alert| !alert.dismissed).map(Into::into).collect(),
         after_removal: row.after_removal.into_iter().map(Into::into).collect(),
         repaired: row.repaired,
         busy: row.busy,
-        polling: row.polling.map(PollingReason::from),
+        polling: row.polling.map(Polling::from),
         limit_reached: row.limit_reached,
         history: row.history.into(),
         confirm_deletes: shown.confirm_deletes,
@@ -160,7 +157,7 @@ fn progress(member: &MemberStatus, row: &FolderRow, view: &View) -> MemberProgre
     let is_online = view.node(&member.id).is_some_and(|node| node.state.is_online());
     let presence = match member.presence {
         // A paused or stopped folder hears from nobody, so only the graph knows who is reachable.
-        Presence::Offline if is_halted && is_online => MemberPresence::Connecting,
+        Presence::Offline if is_halted && is_online => Presence::Connecting,
         presence => presence.into(),
     };
     let FolderMember { id, label } = labelled(member.id, view);
@@ -182,10 +179,6 @@ fn progress(member: &MemberStatus, row: &FolderRow, view: &View) -> MemberProgre
     }
 }
 
-same_variants!(FolderActivity => FolderState: Paused, Missing, Held, Syncing, Scanning, Alone, UpToDate);
-same_variants!(Presence => MemberPresence: Offline, Online, Paused, Stopped, Connecting);
-same_variants!(HoldReason => HoldCause: Replaced, Restored, Unmounted, MassChange, Damaged);
-
 impl From<&StopReason> for FolderStop {
     fn from(stop: &StopReason) -> FolderStop {
         match stop {
@@ -195,8 +188,6 @@ impl From<&StopReason> for FolderStop {
         }
     }
 }
-
-same_variants!(Action => PathAction: Added, Modified, Deleted);
 
 impl FolderSafety {
     fn of(row: &FolderRow) -> FolderSafety {
@@ -213,12 +204,6 @@ impl FolderSafety {
     }
 }
 
-impl From<HeldDirectory> for FolderHold {
-    fn from(hold: HeldDirectory) -> FolderHold {
-        FolderHold { path: hold.path, reason: hold.reason.into() }
-    }
-}
-
 impl From<MassChange> for MassChangeAlert {
     fn from(change: MassChange) -> MassChangeAlert {
         let MassChange { before_ms, until_ms, deleted, rewritten, by, .. } = change;
@@ -231,14 +216,5 @@ impl From<AfterRemoval> for ChangesAfterRemoval {
         let AfterRemoval { node, name, removed_ms, deleted, written, paths } = report;
         let id = HexId(node);
         ChangesAfterRemoval { id, name, removed_ms, deleted, written, paths: changes(paths) }
-    }
-}
-
-same_variants!(Polling => PollingReason: HardLinks, FileSystem, WatchLimit);
-
-impl From<HistoryUsage> for FolderHistory {
-    fn from(usage: HistoryUsage) -> FolderHistory {
-        let HistoryUsage { versions, bytes, max_bytes, fills_disk } = usage;
-        FolderHistory { versions, bytes, max_bytes, fills_disk }
     }
 }

@@ -16,6 +16,7 @@ use kith_folders::is_conflict;
 use kith_mesh::view::View;
 use kith_pieces::names::check_path;
 use kith_store::paths;
+use kith_store::paths::path_text;
 use kith_text::first_few;
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +26,7 @@ use super::{FolderEntryKind, FolderMember, offers};
 use crate::common::answers::{Answer, answer, ask_patiently};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
-use crate::common::local_path::{absolute, name_or_path, portable};
+use crate::common::local_path::{absolute, name_or_path};
 use crate::operation::operations;
 
 const LIMIT: usize = 200;
@@ -145,17 +146,6 @@ pub struct UnaskedMember {
     pub why: String,
 }
 
-/// The order of the files in a listing.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
-enum Sort {
-    #[default]
-    Name,
-    Largest,
-    Newest,
-}
-
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(utoipa::IntoParams))]
 #[serde(deny_unknown_fields)]
@@ -171,7 +161,7 @@ struct ListingQuery {
     search: Option<String>,
     /// The order of files; by name unless it is given.
     #[cfg_attr(test, param(inline))]
-    sort: Option<Sort>,
+    sort: Option<Order>,
     /// The value of `next` from the previous page.
     after: Option<String>,
     /// The page size: 200 by default, 1,000 at most.
@@ -194,11 +184,7 @@ impl ListingQuery {
         Ok(ListQuery {
             path: Text::first_of(relative(self.dir.as_deref().unwrap_or_default())?),
             search: search.map_err(|_| Failure::usage("no name is that long", "shorten search"))?,
-            order: match self.sort.unwrap_or_default() {
-                Sort::Name => Order::Name,
-                Sort::Largest => Order::Largest,
-                Sort::Newest => Order::Newest,
-            },
+            order: self.sort.unwrap_or_default(),
             after: after.transpose()?,
             limit,
         })
@@ -252,7 +238,7 @@ async fn folder_listing(
     let entries = listing.items.into_iter().map(|one| entry(one, root.as_ref(), &filter, &view));
     answer(FolderListing {
         entries: entries.collect(),
-        folder: root.as_deref().map(portable),
+        folder: root.as_deref().map(path_text),
         dir: path,
         files: listing.total.files,
         bytes: listing.total.bytes,
@@ -330,7 +316,7 @@ fn entry(listed: ListedItem, root: Option<&PathBuf>, filter: &Filter, view: &Vie
     let is_file = matches!(item.shape, Shape::File(_));
     ListedEntry {
         relative: path.to_owned(),
-        path: root.map(|root| portable(&paths::below(root, path))),
+        path: root.map(|root| path_text(&paths::below(root, path))),
         kind: match item.shape {
             Shape::Directory => FolderEntryKind::Directory,
             Shape::Link => FolderEntryKind::Symlink,

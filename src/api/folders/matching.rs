@@ -15,6 +15,7 @@ use kith_folders::browsing::{Silence, Silent};
 use kith_folders::filter::{PathState, Selection};
 use kith_folders::index::FolderPath;
 use kith_store::paths;
+use kith_store::paths::path_text;
 use kith_text::first_few;
 use kith_text::typed::{composed, folded};
 use serde::{Deserialize, Serialize};
@@ -24,7 +25,7 @@ use super::listing::unasked;
 use crate::common::answers::{Answer, answer, ask, ask_patiently, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
-use crate::common::local_path::{absolute, portable};
+use crate::common::local_path::absolute;
 use crate::operation::operations;
 
 /// Maximum size of a request with many paths. A command line is shorter.
@@ -168,10 +169,10 @@ fn join(directory: &str, name: &str) -> String {
 pub(super) fn as_typed(root: &Path, path: &str) -> String {
     // A backslash in a name must not become a separator.
     if path.is_empty() || path.contains('\\') {
-        return portable(&paths::below(root, path));
+        return path_text(&paths::below(root, path));
     }
     let below = path.replace('/', MAIN_SEPARATOR_STR);
-    format!("{}{MAIN_SEPARATOR}{below}", portable(root).trim_end_matches(MAIN_SEPARATOR))
+    format!("{}{MAIN_SEPARATOR}{below}", path_text(root).trim_end_matches(MAIN_SEPARATOR))
 }
 
 /// The names that a typed one means, and whether that is as a pattern.
@@ -200,7 +201,7 @@ impl Tree {
         let outside = |path: &str| as_typed(&found.root, path);
         let mut result = PathMatches {
             path: outside(&found.path),
-            folder: Some(portable(&found.root)),
+            folder: Some(path_text(&found.root)),
             ..PathMatches::default()
         };
         let local = paths::below(&found.root, &found.path);

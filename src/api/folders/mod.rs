@@ -45,7 +45,12 @@ pub use history::{
 pub use hosting::{
     AskHostedPolicy, AskLeaveHosted, AskPurgeHosted, HostedReplica, InheritedFolder,
 };
+pub use kith_folders::copies::FolderActivity;
+pub use kith_folders::replica::status::VerifyReport;
 pub use kith_folders::sharing::directory_name;
+pub use kith_folders::status::{
+    Action, HeldDirectory, HistoryUsage, HoldReason, Polling, Presence,
+};
 pub use kith_text::quantity;
 pub(super) use list::{current, described};
 pub use listing::{FolderListing, Here, ListedEntry, SyncRule, UnaskedMember};
@@ -56,19 +61,14 @@ pub use notices::{FixAction, FolderFix, FolderNotice, NoticeKind, restore_comman
 pub use offers::{
     AcceptedFolder, AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, FolderOffer, OfferedSize,
 };
-pub use replicas::{
-    AskReplicas, ReplicaAction, ReplicaDetails, ReplicaResult, ReplicaResults, ReplicaVerified,
-};
+pub use replicas::{AskReplicas, ReplicaAction, ReplicaDetails, ReplicaResult, ReplicaResults};
 pub use roster::{FolderParticipant, FolderParticipants, OfferState};
 pub use selection::{
     AskExclude, AskFolderPath, AskSelect, Excluded, SelectResult, SelectResults, SelectRule,
 };
 pub use shapes::{
-    ChangesAfterRemoval, Folder, FolderAccess, FolderHistory, FolderHold, FolderMember,
-    FolderSafety, FolderState, FolderStop, Folders, HoldCause, LocalChange, MassChangeAlert,
-    MemberPresence, MemberProgress, PathAction, PollingReason,
+    ChangesAfterRemoval, Folder, FolderAccess, FolderMember, FolderSafety, FolderStop, Folders,
+    LocalChange, MassChangeAlert, MemberProgress,
 };
 pub use sharing::{AskShareFolder, AskUnshareFolder, FolderShared, ShareOutcome, SharedWith};
 pub use wait::{AskFolderWait, FolderWait, FolderWaited, WAIT_TIMEOUT_MS_MAX};
-
-pub use self::leftovers::{FoundFile, Leftovers, LostVersion};

@@ -3,13 +3,14 @@
 //! PURE. The status, the doctor, the event stream, the metrics and all user interfaces show the result of [`notices`].
 
 use jiff::Timestamp;
+use kith_base::text::variant_name;
 use kith_folders::FolderRow;
-use kith_folders::copies::Reason;
+use kith_folders::copies::{FolderActivity, Reason};
 use kith_folders::problem::FolderProblem;
 use kith_folders::replica::protocol::{Denial, ReplicaError};
 use kith_folders::replica::status::ReplicaTrouble;
 use kith_folders::sharing::directory_name;
-use kith_folders::status::{Presence, StopReason};
+use kith_folders::status::{Action, Polling, Presence, StopReason};
 use kith_health::advice;
 use kith_mesh::view::View;
 use kith_text::program::{KITH, PROGRAM};
@@ -17,10 +18,7 @@ use kith_text::{ITEMS_NAMED, first_few, in_shell, quantity};
 use serde::{Deserialize, Serialize};
 
 use super::copies::CopyState;
-use super::shapes::{
-    Folder, FolderAccess, FolderState, FolderStop, MemberPresence, MemberProgress, PathAction,
-    PollingReason,
-};
+use super::shapes::{Folder, FolderAccess, FolderStop, MemberProgress};
 
 /// What a notice is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -185,24 +183,24 @@ impl Folder {
     pub fn label(&self) -> &'static str {
         let received = (self.wanted == 0).then_some(self.received.state);
         match self.state {
-            FolderState::Scanning => "scanning",
-            FolderState::Paused => "paused",
-            FolderState::Held => "held",
-            FolderState::Missing => match self.stopped {
+            FolderActivity::Scanning => "scanning",
+            FolderActivity::Paused => "paused",
+            FolderActivity::Held => "held",
+            FolderActivity::Missing => match self.stopped {
                 Some(FolderStop::Rules | FolderStop::Disk) => "stopped",
                 Some(FolderStop::RootMissing) | None => "missing",
             },
-            FolderState::Syncing | FolderState::Alone
+            FolderActivity::Syncing | FolderActivity::Alone
                 if received == Some(CopyState::Incomplete) =>
             {
                 "incomplete"
             }
-            FolderState::Syncing if received == Some(CopyState::Unknown) => "unknown",
-            FolderState::Syncing => "syncing",
-            FolderState::UpToDate => "up to date",
-            FolderState::Alone if self.restriction == Some(FolderAccess::Excluded) => "unshared",
-            FolderState::Alone if self.members.is_empty() => Folder::NOT_SHARED,
-            FolderState::Alone => Folder::NOT_CONNECTED,
+            FolderActivity::Syncing if received == Some(CopyState::Unknown) => "unknown",
+            FolderActivity::Syncing => "syncing",
+            FolderActivity::UpToDate => "up to date",
+            FolderActivity::Alone if self.restriction == Some(FolderAccess::Excluded) => "unshared",
+            FolderActivity::Alone if self.members.is_empty() => Folder::NOT_SHARED,
+            FolderActivity::Alone => Folder::NOT_CONNECTED,
         }
     }
 
@@ -213,9 +211,9 @@ impl Folder {
 
     /// The state to show for a member. A halted folder does not connect, so a reachable member is
     /// simply online.
-    pub fn presence_of(&self, member: &MemberProgress) -> MemberPresence {
+    pub fn presence_of(&self, member: &MemberProgress) -> Presence {
         match member.presence {
-            MemberPresence::Connecting if self.is_halted() => MemberPresence::Online,
+            Presence::Connecting if self.is_halted() => Presence::Online,
             presence => presence,
         }
     }
@@ -439,7 +437,7 @@ fn clear(folder: &Folder) -> FolderFix {
 
 /// Names the added and modified files that a revert would discard; empty if there are none.
 fn lost_edits(folder: &Folder) -> String {
-    let edits = folder.local_paths.iter().filter(|change| change.action != PathAction::Deleted);
+    let edits = folder.local_paths.iter().filter(|change| change.action != Action::Deleted);
     let edits: Vec<String> = edits.map(|change| change.path.clone()).collect();
     let is_cut =
         edits.len() == folder.local_paths.len() && folder.local_changes > edits.len() as u64;
@@ -482,9 +480,9 @@ fn coverage(folder: &Folder, problems: &[FolderProblem], all: &mut Vec<FolderNot
     }
     if let Some(reason) = folder.polling {
         let reason = match reason {
-            PollingReason::HardLinks => "some files have hard links",
-            PollingReason::FileSystem => "its file system does not report all changes",
-            PollingReason::WatchLimit => "the inotify watch limit is reached",
+            Polling::HardLinks => "some files have hard links",
+            Polling::FileSystem => "its file system does not report all changes",
+            Polling::WatchLimit => "the inotify watch limit is reached",
         };
         let text = format!("it is scanned about every 30 seconds, because {reason}");
         all.push(FolderNotice::info(NoticeKind::Polling, text, Vec::new()));
@@ -533,7 +531,7 @@ pub(super) fn unanswered(folder: &Folder) -> Option<FolderNotice> {
 
 /// How a member's copy differs from this one; none if the member has confirmed that it is the same.
 pub(super) fn lag(folder: &Folder, member: &MemberProgress) -> Option<String> {
-    let offline = matches!(member.presence, MemberPresence::Offline | MemberPresence::Connecting);
+    let offline = matches!(member.presence, Presence::Offline | Presence::Connecting);
     let mut parts = Vec::new();
     match member.backlog {
         Some(0) => {}
@@ -554,8 +552,8 @@ pub(super) fn lag(folder: &Folder, member: &MemberProgress) -> Option<String> {
         return None;
     }
     let presence = match folder.presence_of(member) {
-        MemberPresence::Online => String::new(),
-        other => format!(" ({})", other.as_str()),
+        Presence::Online => String::new(),
+        other => format!(" ({})", variant_name(other)),
     };
     Some(format!("{}{presence} {}", member.label, parts.join(" and ")))
 }
@@ -580,8 +578,7 @@ fn root(folder: &Folder) -> String {
 fn revert(folder: &Folder, effect: &str) -> FolderFix {
     // Fetching missing or damaged files discards nothing of value.
     let destructive = folder.local_paths.iter().any(|change| {
-        change.action != PathAction::Deleted
-            && folder.holds.iter().all(|hold| hold.path != change.path)
+        change.action != Action::Deleted && folder.holds.iter().all(|hold| hold.path != change.path)
     });
     let command = format!("{KITH} folder revert {}", root(folder));
     FolderFix { destructive, ..fix(FixAction::Revert, effect, command) }

@@ -2,13 +2,14 @@
 
 use kith_folders::FolderRow;
 use kith_folders::copies::Reason;
+use kith_folders::status::Presence;
 use kith_mesh::NodeId;
 use kith_store::folders::SKIPPED_MAX;
 use kith_text::program::KITH;
 use kith_text::{ITEMS_NAMED, first_few, quantity};
 
 use super::notices::{lag, unanswered};
-use super::{Folder, FolderNotice, MemberPresence, MemberProgress, NoticeKind};
+use super::{Folder, FolderNotice, MemberProgress, NoticeKind};
 use crate::shapes::HexId;
 
 /// Why a wait cannot succeed without the user.
@@ -148,7 +149,7 @@ pub(super) fn warnings(folder: &Folder, chosen: &[HexId]) -> Vec<String> {
 
 /// Other members write to a replica while this node is away, so what it has confirmed earlier is not enough.
 fn unreached(member: &MemberProgress) -> Option<String> {
-    (member.replica.is_some() && member.presence != MemberPresence::Online)
+    (member.replica.is_some() && member.presence != Presence::Online)
         .then(|| format!("{} is not connected, and may have newer changes", member.label))
 }
 

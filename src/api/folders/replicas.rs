@@ -112,32 +112,10 @@ pub struct ReplicaResult {
     /// Why it was not done. Untrusted text until it is escaped.
     pub error: Option<String>,
     /// What a verification has found.
-    pub verified: Option<ReplicaVerified>,
+    pub verified: Option<VerifyReport>,
     /// The new recovery code, even after an error. It cannot be shown again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery_code: Option<String>,
-}
-
-/// What a verification has found.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct ReplicaVerified {
-    /// Number of current files that are not empty.
-    pub files: u64,
-    /// Their size.
-    pub bytes: u64,
-    /// How many of those bytes were decrypted.
-    pub decrypted: u64,
-    /// Whether the list of files was damaged, and written again.
-    pub log_repaired: bool,
-    /// Number of damaged files that were uploaded again.
-    pub repaired: u64,
-    /// Number of damaged files whose version this node could not upload.
-    pub lost: u64,
-    /// The first 100 of them. Untrusted text until it is escaped.
-    pub lost_paths: Vec<String>,
-    /// Number of records and objects that are still missing. Unless files are lost, they belong to old versions.
-    pub missing: u64,
 }
 
 async fn control_replicas(
@@ -257,31 +235,6 @@ impl<'a> Control<'a> {
 
 fn code_id(key: &[u8; 32]) -> String {
     HEXLOWER.encode(&key[..8])
-}
-
-impl From<VerifyReport> for ReplicaVerified {
-    fn from(report: VerifyReport) -> ReplicaVerified {
-        let VerifyReport {
-            files,
-            bytes,
-            decrypted,
-            log_repaired,
-            repaired,
-            lost,
-            lost_paths,
-            missing,
-        } = report;
-        ReplicaVerified {
-            files,
-            bytes,
-            decrypted,
-            log_repaired,
-            repaired,
-            lost,
-            lost_paths,
-            missing,
-        }
-    }
 }
 
 impl From<&ReplicaStatus> for ReplicaDetails {

@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use actix_web::web;
 use kith_actors::messages::FoldersWanted;
 use kith_folders::sharing::{ShareRow, ShareState};
+use kith_folders::status::Presence;
 use kith_mesh::NodeId;
 use serde::{Deserialize, Serialize};
 
 use super::list::{described, labelled};
 use super::lookup::find_by;
-use super::{Folder, FolderAccess, FolderMember, MemberPresence};
+use super::{Folder, FolderAccess, FolderMember};
 use crate::common::answers::{Answer, answer, ask};
 use crate::common::context::ApiContext;
 use crate::common::local_path::expand_home;
@@ -53,7 +54,7 @@ pub struct FolderParticipant {
     /// What it may do, or could do if it accepted.
     pub access: FolderAccess,
     /// Whether it is syncing; none if it has not joined, or is excluded.
-    pub presence: Option<MemberPresence>,
+    pub presence: Option<Presence>,
     /// The state of this node's offer to it, if there is one.
     pub offer: Option<OfferState>,
     /// When it was last connected, Unix milliseconds; none if it never was.

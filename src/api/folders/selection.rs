@@ -6,6 +6,7 @@ use kith_folders::FolderRow;
 use kith_folders::index::{FolderPath, is_within};
 use kith_store::folders::Choice;
 use kith_store::paths;
+use kith_store::paths::path_text;
 use serde::{Deserialize, Serialize};
 
 use super::discarding::scanned;
@@ -15,7 +16,6 @@ use super::{Folder, FolderMember, FolderResult, described};
 use crate::common::answers::{Answer, answer, ask, ask_patiently, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
-use crate::common::local_path::portable;
 use crate::operation::operations;
 
 operations! {
@@ -220,7 +220,7 @@ async fn status_before(
     let shown = match rows.into_iter().find(|shown| shown.path == found.root) {
         // A scan would publish a path's deletion, and waiting for the first one everything in it.
         Some(shown) if !(shown.row.scanned && are_there) => Some(shown),
-        _ => scanned(context, &portable(&found.root)).await?,
+        _ => scanned(context, &path_text(&found.root)).await?,
     };
     Ok(shown.map(|shown| (shown.row.clone(), described(shown, &context.view()))))
 }

@@ -1,5 +1,7 @@
 //! The status of synced folders as JSON. Paths, labels and reasons are untrusted text until they are escaped.
 
+use kith_folders::copies::FolderActivity;
+use kith_folders::status::{Action, HeldDirectory, HistoryUsage, Polling, Presence};
 use serde::{Deserialize, Serialize};
 
 use super::copies::FolderCopy;
@@ -55,29 +57,6 @@ impl FolderAccess {
     }
 }
 
-/// The state of a folder on this node. Whether other members are behind is in `members`. `alone` means that no
-/// member is connected, `missing` that it has stopped, and `held` that changes wait to be confirmed or reverted.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
-pub enum FolderState {
-    /// The daemon is scanning the directory, or files that have just changed.
-    #[default]
-    Scanning,
-    /// The folder has stopped: `problem` says why.
-    Missing,
-    /// Some changes from other nodes are not here yet, or may not be: see `received`.
-    Syncing,
-    /// This node has all changes that it has heard of.
-    UpToDate,
-    /// No member is connected.
-    Alone,
-    /// The user has paused the folder.
-    Paused,
-    /// Local changes wait to be confirmed or reverted: see `holds`.
-    Held,
-}
-
 /// A synced folder.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -87,7 +66,7 @@ pub struct Folder {
     /// Its path.
     pub path: String,
     /// Its state.
-    pub state: FolderState,
+    pub state: FolderActivity,
     /// Whether this node only receives changes: changes made here are not sent to other nodes.
     pub receive_only: bool,
     /// Number of files and symbolic links in it.
@@ -126,7 +105,7 @@ pub struct Folder {
     /// The first 100 of those changes: added and modified files first, the newest first.
     pub local_paths: Vec<LocalChange>,
     /// Why local changes are held.
-    pub holds: Vec<FolderHold>,
+    pub holds: Vec<HeldDirectory>,
     /// Mass changes of the last day that have not been dismissed, newest first.
     pub alerts: Vec<MassChangeAlert>,
     /// What removed devices have changed after their removal, until it is undone, overwritten or dismissed.
@@ -139,11 +118,11 @@ pub struct Folder {
     /// Files that change too often to be published; at most 100.
     pub busy: Vec<String>,
     /// Why it is scanned about every 30 seconds, if change notifications do not cover it.
-    pub polling: Option<PollingReason>,
+    pub polling: Option<Polling>,
     /// Whether paths were skipped because the index is full.
     pub limit_reached: bool,
     /// Disk use of its history.
-    pub history: FolderHistory,
+    pub history: HistoryUsage,
     /// Whether mass deletions and rewrites wait for confirmation.
     pub confirm_deletes: bool,
     /// Whether `.gitignore` files apply, too.
@@ -227,7 +206,7 @@ pub struct MemberProgress {
     /// Its label.
     pub label: String,
     /// Whether it is syncing.
-    pub presence: MemberPresence,
+    pub presence: Presence,
     /// Whether it may change the folder.
     pub writer: bool,
     /// When it was last connected, Unix milliseconds; none if it never was.
@@ -260,48 +239,6 @@ impl MemberProgress {
     }
 }
 
-/// Whether a member is syncing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
-pub enum MemberPresence {
-    /// It is not reachable, or does not answer for this folder.
-    Offline,
-    /// It is syncing: it is connected, or it is reachable and a connection is opened for each change.
-    Online,
-    /// Its user has paused the folder.
-    Paused,
-    /// The folder has stopped there.
-    Stopped,
-    /// Its node is reachable, but the two copies have yet to be compared.
-    Connecting,
-}
-
-impl MemberPresence {
-    pub fn as_str(self) -> &'static str {
-        serde_variant::to_variant_name(&self).expect("it is an enum")
-    }
-}
-
-/// What happened at a path.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
-pub enum PathAction {
-    /// It was created.
-    Added,
-    /// Its content, date or executable bit changed.
-    Modified,
-    /// It was deleted.
-    Deleted,
-}
-
-impl PathAction {
-    pub fn as_str(self) -> &'static str {
-        serde_variant::to_variant_name(&self).expect("it is an enum")
-    }
-}
-
 /// A change of a path on this machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -309,34 +246,7 @@ pub struct LocalChange {
     /// The path in the folder.
     pub path: String,
     /// What happened.
-    pub action: PathAction,
-}
-
-/// Local changes below a directory are held.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct FolderHold {
-    /// The directory in the folder, or the damaged file; empty for the whole folder.
-    pub path: String,
-    /// The reason.
-    pub reason: HoldCause,
-}
-
-/// Why local changes are held.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
-pub enum HoldCause {
-    /// The directory is not the one that was indexed: it is a copy, possibly unfinished, or another disk.
-    Replaced,
-    /// The folder was restored from a backup or a snapshot.
-    Restored,
-    /// The file system that was mounted there is gone.
-    Unmounted,
-    /// A mass change waits for confirmation, because of `confirm_deletes`.
-    MassChange,
-    /// The content of a file has changed although its size and times have not.
-    Damaged,
+    pub action: Action,
 }
 
 /// Many files were deleted or rewritten in a short time. Restoring the folder at `before_ms` undoes that.
@@ -371,31 +281,4 @@ pub struct ChangesAfterRemoval {
     pub written: u64,
     /// The first 100 of all these paths. Added ones count as `modified`.
     pub paths: Vec<LocalChange>,
-}
-
-/// Why a folder is polled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
-pub enum PollingReason {
-    /// Files have hard links.
-    HardLinks,
-    /// It is on a FUSE or network file system.
-    FileSystem,
-    /// The system refused a watch, usually because of `fs.inotify.max_user_watches`.
-    WatchLimit,
-}
-
-/// Disk use of a folder's history. It is not measured while the folder is paused.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct FolderHistory {
-    /// Number of stored versions.
-    pub versions: u64,
-    /// Their size in bytes.
-    pub bytes: u64,
-    /// The size cap in bytes; 0 if it is automatic and the disk was not measured.
-    pub max_bytes: u64,
-    /// Whether protected versions fill the disk. `POST folders/purge` removes them.
-    pub fills_disk: bool,
 }

@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use actix_web::web;
 use kith_actors::messages::{
-    AddOffer, CloseForward, ForwardRow, ForwardSource, ForwardsWanted, OfferRow, OpenForward,
-    OpenPort, StopOffer,
+    AddOffer, CloseForward, ForwardRow, ForwardsWanted, OfferRow, OpenForward, OpenPort, StopOffer,
 };
 use kith_mesh::NodeId;
 use kith_mesh::view::View;
@@ -18,16 +17,15 @@ use kith_streams::offer::PortOffer;
 use kith_streams::port_list;
 
 use self::shapes::{
-    AskForward, AskForwardCheck, AskForwardStop, AskOffer, AskOfferStop, DefinedIn, Forward,
-    ForwardChecked, Forwarded, Forwards, OfferClient, OfferStopped, Offered, OfferedPort,
-    OfferedPorts, OfferedQuery, StdioForward,
+    AskForward, AskForwardCheck, AskForwardStop, AskOffer, AskOfferStop, Forward, ForwardChecked,
+    Forwarded, Forwards, OfferClient, OfferStopped, Offered, OfferedPort, OfferedPorts,
+    OfferedQuery, StdioForward,
 };
 use super::operation::operations;
 use crate::common::answers::{Answer, answer, ask};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::peers::commands::{named, other};
-use crate::shapes::same_variants;
 
 const OFFERED_TO_MAX: usize = 256;
 
@@ -192,8 +190,6 @@ async fn stop_offer(
     stopped.map_err(|refused| Failure::refused("cannot withdraw the offer", refused))?;
     answer(OfferStopped { port: body.port })
 }
-
-same_variants!(ForwardSource => DefinedIn: Temporary, Saved, Settings);
 
 fn forward_shape(row: ForwardRow, view: &View) -> Forward {
     Forward {

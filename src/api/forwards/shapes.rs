@@ -1,5 +1,6 @@
 //! The bodies and answers of the routes for forwards and offers.
 
+use kith_actors::messages::ForwardSource;
 use serde::{Deserialize, Serialize};
 
 /// Body of `POST forward`.
@@ -137,19 +138,6 @@ pub struct Forwards {
     pub problem: Option<String>,
 }
 
-/// Where a forward or an offer is defined.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum DefinedIn {
-    /// Nowhere: it lasts until the daemon stops.
-    Temporary,
-    /// In the state directory, by a command.
-    Saved,
-    /// In the settings.
-    Settings,
-}
-
 /// A port of this machine that leads to another node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -171,7 +159,7 @@ pub struct Forward {
     /// How many of the open connections wait to be resumed.
     pub interrupted: u32,
     /// Where the forward is defined.
-    pub source: DefinedIn,
+    pub source: ForwardSource,
 }
 
 /// The connections of `forward -` to one port of another node.
@@ -205,7 +193,7 @@ pub struct OfferedPort {
     /// The labels or short ids of the nodes that may connect. If empty, every member may connect.
     pub to: Vec<String>,
     /// Where the offer is defined.
-    pub source: DefinedIn,
+    pub source: ForwardSource,
     /// The nodes that are connected.
     pub clients: Vec<OfferClient>,
     /// Bytes sent to other nodes.

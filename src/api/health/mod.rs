@@ -10,8 +10,5 @@ mod shapes;
 mod state;
 
 pub(super) use gather::{Assessment, assess};
-pub use shapes::{
-    AskMute, DeviceHealth, HealthVerdict, Muted, NetworkHealth, Problem, ProblemArea,
-    ProblemFolder, ProblemSeverity,
-};
+pub use shapes::{AskMute, DeviceHealth, Muted, NetworkHealth, Problem, ProblemFolder};
 pub use state::HealthState;

@@ -9,6 +9,7 @@ use actix_web::web;
 use kith_actors::hooks::{Event, EventKind, FolderRef, NodeRef, ProblemRef};
 use kith_actors::messages::{MembersWanted, Tell};
 use kith_actors::send_unbounded;
+use kith_base::text::variant_name;
 use kith_base::wire::bounded::Text;
 use kith_folders::FolderId;
 use kith_health::{HealthReport, ProblemChange, Publisher, ReportAudience, Reported, Version};
@@ -240,5 +241,5 @@ fn in_event(problem: Problem) -> ProblemRef {
     let Problem { id, kind, severity, device, folder, since_ms, text, remedy, .. } = problem;
     let node = NodeRef { id: device.id.0, name: device.label };
     let folder = folder.map(|folder| FolderRef { name: folder.name, path: folder.path.into() });
-    ProblemRef { id, kind, severity: severity.as_str(), node, folder, since_ms, text, remedy }
+    ProblemRef { id, kind, severity: variant_name(severity), node, folder, since_ms, text, remedy }
 }

@@ -4,63 +4,7 @@ use kith_health::{Area, Severity, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::folders::{FolderFix, FolderMember};
-use crate::shapes::{HexId, same_variants};
-
-/// How grave a problem is. A note is no problem.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum ProblemSeverity {
-    /// Data is at risk, or is not stored.
-    Critical,
-    /// Something needs attention.
-    Warning,
-    /// It is worth knowing.
-    Note,
-}
-
-impl ProblemSeverity {
-    pub fn as_str(self) -> &'static str {
-        serde_variant::to_variant_name(&self).expect("it is an enum")
-    }
-}
-
-/// The view of the web UI that helps with a problem.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum ProblemArea {
-    Folders,
-    Devices,
-    Messages,
-    Ports,
-    Settings,
-    #[serde(other)]
-    Log,
-}
-
-/// The health of a device. One that is offline, older or silent is never `ok`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum HealthVerdict {
-    /// It is online, and reports no problem.
-    Ok,
-    /// It has a problem, which may be muted.
-    Degraded,
-    /// Neither is known.
-    Unknown,
-}
-
-impl HealthVerdict {
-    pub fn as_str(self) -> &'static str {
-        serde_variant::to_variant_name(&self).expect("it is an enum")
-    }
-}
-
-same_variants!(Severity => ProblemSeverity: Critical, Warning, Note);
-same_variants!(Area => ProblemArea: Folders, Devices, Messages, Ports, Settings, Log);
-same_variants!(Verdict => HealthVerdict: Ok, Degraded, Unknown);
+use crate::shapes::HexId;
 
 /// The folder of a problem.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,9 +25,9 @@ pub struct Problem {
     /// What is wrong, such as `disk-full`. Later versions add kinds.
     pub kind: String,
     /// How grave it is.
-    pub severity: ProblemSeverity,
+    pub severity: Severity,
     /// Where to find more.
-    pub area: ProblemArea,
+    pub area: Area,
     /// The device that it is about.
     pub device: FolderMember,
     /// The folder that it is about.
@@ -111,7 +55,7 @@ pub struct Problem {
 impl Problem {
     /// Whether it needs attention: it is neither a note nor muted.
     pub fn counts(&self) -> bool {
-        self.severity != ProblemSeverity::Note && !self.muted
+        self.severity != Severity::Note && !self.muted
     }
 
     /// The remedy and the fixes in one line.
@@ -123,7 +67,7 @@ impl Problem {
 
     /// The same problem without names of files and folders.
     pub fn anonymous(&self) -> Problem {
-        if self.area != ProblemArea::Folders && self.folder.is_none() {
+        if self.area != Area::Folders && self.folder.is_none() {
             return self.clone();
         }
         Problem {
@@ -146,7 +90,7 @@ pub struct DeviceHealth {
     /// Its name.
     pub label: String,
     /// Its health.
-    pub health: HealthVerdict,
+    pub health: Verdict,
     /// Whether it is online.
     pub online: bool,
     /// When it was last seen, Unix milliseconds; none if it is online or was never seen.

@@ -26,8 +26,8 @@ pub use self::requests::{
     RecoveryCode,
 };
 pub use self::shapes::{
-    InvitationState, Invitations, IssuedInvitation, ListState, Member, MemberRole, Members,
-    OfferedList, RemovedMember,
+    InvitationState, Invitations, IssuedInvitation, ListState, Member, Members, OfferedList,
+    RemovedMember,
 };
 use super::operation::operations;
 use super::shapes::HexId;

@@ -35,7 +35,7 @@ pub struct Member {
     /// Its name.
     pub name: String,
     /// Its role.
-    pub role: MemberRole,
+    pub role: ListRole,
     /// Whether the owner key is on its disk.
     pub has_owner_key: bool,
     /// The name of the admin that let it in; null for the first admin.
@@ -51,19 +51,6 @@ pub struct Member {
     pub version: Option<String>,
     /// Whether it enforces the current list; null for a removed node.
     pub state: Option<ListState>,
-}
-
-/// What a node is to the list.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum MemberRole {
-    /// It may invite, rename and remove members.
-    Admin,
-    /// It belongs to the network.
-    Member,
-    /// It has been removed.
-    Removed,
 }
 
 /// Whether a member enforces the current list.
@@ -189,7 +176,7 @@ impl Members {
 
     /// The member that has the place of this node now.
     pub fn successor(&self) -> Option<&Member> {
-        let mut members = self.members.iter().filter(|member| member.role != MemberRole::Removed);
+        let mut members = self.members.iter().filter(|member| member.role != ListRole::Removed);
         let replaced = |id: &HexId| self.members.iter().find(|one| one.id == *id)?.replaces;
         members.find(|member| {
             let predecessors = std::iter::successors(member.replaces, replaced);
@@ -199,7 +186,7 @@ impl Members {
 
     /// Whether this node was removed from the list.
     pub fn is_removed(&self) -> bool {
-        self.own().is_some_and(|own| own.role == MemberRole::Removed)
+        self.own().is_some_and(|own| own.role == ListRole::Removed)
     }
 
     pub(super) fn of(report: &ListReport, view: &View) -> Members {
@@ -230,11 +217,7 @@ impl Member {
         Member {
             id: HexId(row.id),
             name: row.name.clone(),
-            role: match row.role {
-                ListRole::Admin => MemberRole::Admin,
-                ListRole::Member => MemberRole::Member,
-                ListRole::Removed => MemberRole::Removed,
-            },
+            role: row.role,
             has_owner_key: row.has_owner_key,
             invited_by: row.invited_by.map(|id| name(report, &id)),
             replaces: row.replaces.map(HexId),

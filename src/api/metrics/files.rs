@@ -1,22 +1,23 @@
 //! Metrics of files and transfers.
 
 use kith_actors::messages::File;
+use kith_base::text::variant_name;
 use kith_pieces::rows;
+use kith_pieces::rows::TransferPhase;
 
 use super::Scrape;
 use super::sheet::{CounterFamily, MetricSheet, bytes, one, plain, several};
-use crate::shapes::Phase;
 
-const PHASES: [Phase; 9] = [
-    Phase::Waiting,
-    Phase::Hashing,
-    Phase::Seeking,
-    Phase::Fetching,
-    Phase::Full,
-    Phase::Finishing,
-    Phase::Done,
-    Phase::Stopped,
-    Phase::Failed,
+const PHASES: [TransferPhase; 9] = [
+    TransferPhase::Waiting,
+    TransferPhase::Hashing,
+    TransferPhase::Seeking,
+    TransferPhase::Fetching,
+    TransferPhase::Full,
+    TransferPhase::Finishing,
+    TransferPhase::Done,
+    TransferPhase::Stopped,
+    TransferPhase::Failed,
 ];
 
 /// The counters of [`kith_pieces::exchange`].
@@ -47,7 +48,7 @@ pub(super) fn add_to(sheet: &mut MetricSheet, seen: &Scrape) {
         PHASES.map(|phase| {
             let such = |row: &rows::TransferRow| row.share == share && phase == row.phase.into();
             let count = transfers.iter().filter(|t| such(&t.row)).count();
-            let labels = vec![("kind", kind.to_owned()), ("phase", phase.as_str().to_owned())];
+            let labels = vec![("kind", kind.to_owned()), ("phase", variant_name(phase).to_owned())];
             (labels, count as f64)
         })
     });

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use kith_base::text::variant_name;
+use kith_health::Verdict;
 use kith_text::escape;
 
 use super::Scrape;
 use super::sheet::{Labels, MetricSheet, plain};
-use crate::health::{HealthVerdict, NetworkHealth, Problem};
+use crate::health::{NetworkHealth, Problem};
 
 pub(super) fn add_to(sheet: &mut MetricSheet, seen: &Scrape) {
     let Some(NetworkHealth { devices, problems }) = &seen.health else { return };
@@ -18,9 +20,12 @@ pub(super) fn add_to(sheet: &mut MetricSheet, seen: &Scrape) {
         *series.entry(labels(problem)).or_insert(0.0) += 1.0;
     }
     sheet.gauges_of(plain("problem", "Each problem, muted problem and note"), series);
-    let verdicts = [HealthVerdict::Ok, HealthVerdict::Degraded, HealthVerdict::Unknown];
+    let verdicts = [Verdict::Ok, Verdict::Degraded, Verdict::Unknown];
     let counts = verdicts.map(|verdict| {
-        (verdict.as_str(), devices.iter().filter(|device| device.health == verdict).count() as f64)
+        (
+            variant_name(verdict),
+            devices.iter().filter(|device| device.health == verdict).count() as f64,
+        )
     });
     sheet.gauges(plain("devices", "Devices by their health"), "health", counts);
 }
@@ -28,7 +33,7 @@ pub(super) fn add_to(sheet: &mut MetricSheet, seen: &Scrape) {
 fn labels(problem: &Problem) -> Labels {
     vec![
         ("kind", problem.kind.clone()),
-        ("severity", problem.severity.as_str().to_owned()),
+        ("severity", variant_name(problem.severity).to_owned()),
         ("device", escape(&problem.device.label)),
         ("folder", problem.folder.as_ref().map(|one| escape(&one.name)).unwrap_or_default()),
         ("muted", problem.muted.to_string()),

@@ -1,7 +1,8 @@
 //! Metrics of the network: all nodes and links from the graph, and this node's own links from the registry.
 
-use kith_actors::messages::{LinkPhase, PeerRow};
+use kith_actors::messages::PeerRow;
 use kith_core::wire::Lane;
+use kith_mesh::peers::LinkPhase;
 use kith_mesh::plumtree::PlumtreeCounters;
 use kith_mesh::record::Direction;
 use kith_mesh::view::{NodeState, View};

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use actix_web::http::StatusCode;
 use actix_web::web;
 use kith_actors::messages::{
-    self, Connect, Decide, LinkPhase, PeersWanted, PinsWanted, Probe, SettingsWanted, Shout,
+    self, Connect, Decide, PeersWanted, PinsWanted, Probe, Reloaded, SettingsWanted, Shout,
     Shutdown, Trace, UnpinLabel,
 };
 use kith_mesh::NodeId;
-use kith_mesh::peers::Command;
+use kith_mesh::peers::{Command, LinkPhase};
 use kith_mesh::route::TraceReport;
 use kith_mesh::topic;
 use kith_net::names::look_up;
@@ -26,7 +26,7 @@ use crate::common::resolve_node;
 use crate::members::rejoin::rejoin;
 use crate::operation::operations;
 use crate::requests::{
-    AskConnect, AskShout, AskWho, Connected, Leaving, Ping, Reload, Shouted, Steered, Stopping,
+    AskConnect, AskShout, AskWho, Connected, Leaving, Ping, Shouted, Steered, Stopping,
 };
 use crate::shapes::HexId;
 
@@ -82,7 +82,7 @@ operations! {
     /// Reloads the configuration
     ///
     /// If the configuration files have errors, the daemon keeps its current configuration.
-    reload: post "/api/v1/reload" -> Reload;
+    reload: post "/api/v1/reload" -> Reloaded;
         [tag = "steer"] 200 "what was applied, and what needs a restart", 409 "it was refused";
     /// Leaves the network: notifies and forgets all peers, and stops the daemon
     ///
@@ -309,7 +309,7 @@ async fn shout(context: web::Data<ApiContext>, body: web::Json<AskShout>) -> Ans
     answer(Shouted { links, confirmed })
 }
 
-async fn reload(context: web::Data<ApiContext>) -> Answer<Reload> {
+async fn reload(context: web::Data<ApiContext>) -> Answer<Reloaded> {
     let result = ask("supervisor", &context.services.reload, messages::Reload).await?;
     answer(done("the configuration was not reloaded", result)?.into())
 }

@@ -3,7 +3,7 @@
 use actix_web::http::StatusCode;
 use actix_web::{HttpResponse, web};
 use kith_actors::messages::{ConfigWanted, PeersWanted, StatusWanted, Trace, WhyWanted};
-use kith_health::Kind;
+use kith_health::{Kind, Verdict};
 use kith_mesh::NodeId;
 use kith_mesh::peers::Evidence;
 use kith_text::program::KITH;
@@ -17,7 +17,7 @@ use crate::common::answers::{Answer, answer, ask};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::common::resolve_node;
-use crate::health::{Assessment, HealthVerdict, assess};
+use crate::health::{Assessment, assess};
 use crate::operation::operations;
 use crate::requests::{Config, Ready};
 use crate::shapes::{Graph, Health, HexId, Path, Peers, Router, Shaped, Status, Why};
@@ -114,7 +114,7 @@ pub(crate) fn status_of(context: &ApiContext, assessment: &Assessment) -> Status
         health: if problems.is_empty() { Health::Ok } else { Health::Degraded },
         problems,
         problem_list,
-        unknown_devices: devices.filter(|device| device.health == HealthVerdict::Unknown).count(),
+        unknown_devices: devices.filter(|device| device.health == Verdict::Unknown).count(),
         clock,
         counters: registry.counters.iter().copied().map(|(name, n)| (name.into(), n)).collect(),
         router: registry.router.as_ref().map(Router::from),

@@ -1,9 +1,9 @@
 //! JSON of the files that were sent in messages.
 
-use kith_pieces::deliveries;
+use kith_pieces::deliveries::DeliveryState;
 use serde::{Deserialize, Serialize};
 
-use super::{HexFile, HexId, HexLetter, same_variants};
+use super::{HexFile, HexId, HexLetter};
 
 /// Response to `GET deliveries`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,34 +56,6 @@ pub struct Delivery {
     /// The ticket of an incoming file.
     pub ticket: Option<String>,
 }
-
-/// The state of a file that was sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum DeliveryState {
-    /// The recipient does not have it, and is not downloading it.
-    Waiting,
-    /// The recipient is downloading it.
-    Transferring,
-    /// The recipient has verified it and put it in its place. This is final.
-    Received,
-    /// It cannot be received; `why` has the reason. It waits again if the reason passes.
-    Failed,
-}
-
-impl DeliveryState {
-    pub fn as_str(self) -> &'static str {
-        serde_variant::to_variant_name(&self).expect("it is an enum")
-    }
-
-    /// Whether the file is received or has failed.
-    pub fn is_over(self) -> bool {
-        matches!(self, DeliveryState::Received | DeliveryState::Failed)
-    }
-}
-
-same_variants!(deliveries::DeliveryState => DeliveryState: Waiting, Transferring, Received, Failed);
 
 /// Body of `POST deliveries/receive`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

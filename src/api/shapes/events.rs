@@ -1,11 +1,12 @@
 //! Shapes that only the event stream sends: `whole`, `gone`, `folder` and `log`.
 
+use kith_folders::copies::FolderActivity;
 use kith_pieces::event::TransferId;
 use kith_settings::logs;
 use serde::{Deserialize, Serialize};
 
 use super::{HexFile, HexId, same_variants};
-use crate::folders::{Folder, FolderNotice, FolderState};
+use crate::folders::{Folder, FolderNotice};
 
 /// The event `whole`: all initial rows were sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +43,7 @@ pub struct FolderEvent {
     /// Its path.
     pub path: String,
     /// Its state.
-    pub state: FolderState,
+    pub state: FolderActivity,
     /// Its problems, with their remedies.
     pub problems: Vec<FolderNotice>,
 }
@@ -100,12 +101,6 @@ pub enum Level {
     /// All details. Clients also use this level for levels that they do not know.
     #[serde(other)]
     Trace,
-}
-
-impl Level {
-    pub fn as_str(self) -> &'static str {
-        serde_variant::to_variant_name(&self).expect("it is an enum")
-    }
 }
 
 same_variants!(log::Level => Level: Error, Warn, Info, Debug, Trace);

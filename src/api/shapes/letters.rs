@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use kith_actors::messages::{self, ConversationLetter};
-use kith_mail::rows::{self, InLetter, OutLetter};
+use kith_mail::rows::{self, InLetter, LetterState, OutLetter};
 use kith_mail::{LetterId, ParseLetterIdError};
 use kith_mesh::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::{HexId, same_variants};
+use super::HexId;
 
 /// The id of a message written as 32 hex digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -29,42 +29,6 @@ impl From<HexLetter> for String {
         letter.0.to_string()
     }
 }
-
-/// The state of a message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum LetterState {
-    /// On the disk of this node, and not sent yet.
-    Queued,
-    /// Sent, without an answer so far.
-    Sent,
-    /// A mailbox keeps it for the reader.
-    Stored,
-    /// The reader's node has saved it and signed a receipt.
-    Delivered,
-    /// It was shown to a person.
-    Read,
-    /// Its lifetime has ended without a receipt. A late receipt still makes it `delivered` or `read`.
-    Expired,
-    /// It is not sent again; `why` has the reason.
-    Failed,
-}
-
-impl LetterState {
-    pub fn as_str(self) -> &'static str {
-        rows::LetterState::from(self).as_str()
-    }
-
-    /// Whether the daemon has stopped trying to deliver the letter: it was delivered, has expired or has failed.
-    pub fn is_over(self) -> bool {
-        rows::LetterState::from(self).is_over()
-    }
-}
-
-same_variants!(rows::LetterState => LetterState: Queued, Sent, Stored, Delivered, Read, Expired, Failed);
-
-same_variants!(LetterState => rows::LetterState: Queued, Sent, Stored, Delivered, Read, Expired, Failed);
 
 /// A message sent from this node: the response to `GET letters/{letter}`, and a row of [`Letters`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -11,25 +11,25 @@ mod router;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-pub use deliveries::{AskReceive, Deliveries, Delivery, DeliveryState};
+pub use deliveries::{AskReceive, Deliveries, Delivery};
 pub use events::{Ends, FolderEvent, Gone, Level, LogLine, Whole};
 use kith_actors::messages;
+use kith_mesh::peers::Nat;
 use kith_mesh::tags::Tags;
 use kith_mesh::view::{self, LinkView, NodeView, View};
 use kith_mesh::{NodeId, ParseIdError};
 pub use letters::{
     CameEvent, Conversation, Correspondence, DeletedEvent, Exchanged, HexLetter, Inbox, Kept,
-    Letter, LetterState, Letters, Mailbox, Missed, OutboxEvent, Pushed, Received, Relay, Relays,
+    Letter, Letters, Mailbox, Missed, OutboxEvent, Pushed, Received, Relay, Relays,
 };
-pub use peers::{LinkWord, Peer, Peers};
+pub use peers::{Peer, Peers};
 pub use pieces::{
-    AudienceMember, File, HexFile, Kind, Phase, Pieces, Receiver, Source, Transfer, Transfers,
+    AudienceMember, File, HexFile, Kind, Pieces, Receiver, Source, Transfer, Transfers,
 };
-pub use router::{NatWord, PortProblem, Router};
+pub use router::{PortProblem, Router};
 use serde::{Deserialize, Serialize};
 
-/// Implements `From` between two enums whose variants have the same names. The API has its own enums, so that a change
-/// in a core cannot change it unnoticed: a new or renamed variant fails to compile.
+/// Implements `From` between two enums whose variants have the same names.
 macro_rules! same_variants {
     ($from:ty => $to:ty: $($variant:ident),+) => {
         impl From<$from> for $to {
@@ -102,12 +102,6 @@ pub enum NodeState {
     Unknown,
 }
 
-impl NodeState {
-    pub fn as_str(self) -> &'static str {
-        serde_variant::to_variant_name(&self).expect("it is an enum")
-    }
-}
-
 same_variants!(view::NodeState => NodeState: Alive, Suspect, Failed, Unreachable, Left);
 
 /// Whether something needs attention.
@@ -169,7 +163,7 @@ pub struct Status {
     pub router: Option<Router>,
     /// Whether a router changes the ports of this node's connections.
     #[serde(default)]
-    pub nat: NatWord,
+    pub nat: Nat,
     /// Whether this node is in low-power mode; absent if it is not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub low_power: bool,

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
-use kith_actors::messages::{LinkPhase, PeerRow};
+use kith_actors::messages::PeerRow;
 use kith_mesh::NodeId;
+use kith_mesh::peers::LinkPhase;
 use kith_mesh::record::Direction;
 use kith_mesh::tags::Tags;
 use kith_mesh::view::{NodeView, View};
@@ -12,7 +13,7 @@ use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use utoipa::openapi::{Object, ObjectBuilder, Type, schema::SchemaType};
 
-use super::{HexId, NodeState, same_variants};
+use super::{HexId, NodeState};
 
 /// Response to `GET peers`: all other known nodes, linked or not, sorted by label and id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,7 +34,7 @@ pub struct Peer {
     /// Its state in the graph.
     pub state: NodeState,
     /// The state of this node's link with it.
-    pub link: LinkWord,
+    pub link: LinkPhase,
     /// Which end dialled, if a link is up.
     #[cfg_attr(test, schema(schema_with = direction))]
     pub direction: Option<Direction>,
@@ -88,27 +89,6 @@ fn direction() -> Object {
     words.schema_type(types).description(Some(about)).build()
 }
 
-/// The state of a link.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum LinkWord {
-    /// The link is up.
-    Up,
-    /// The node is being dialled, or the handshake is under way.
-    Connecting,
-    /// There is no link.
-    Down,
-}
-
-impl LinkWord {
-    pub fn as_str(self) -> &'static str {
-        serde_variant::to_variant_name(&self).expect("it is an enum")
-    }
-}
-
-same_variants!(LinkPhase => LinkWord: Up, Connecting, Down);
-
 impl Peers {
     /// Combines the rows of the PeerRegistry with the node states in the graph, and adds the nodes that only the graph
     /// knows.
@@ -125,7 +105,7 @@ impl Peers {
 impl Peer {
     /// Whether the peer is connected, directly or through other nodes.
     pub fn is_online(&self) -> bool {
-        matches!(self.state, NodeState::Alive | NodeState::Suspect) || self.link == LinkWord::Up
+        matches!(self.state, NodeState::Alive | NodeState::Suspect) || self.link == LinkPhase::Up
     }
 
     /// Makes the shape of a peer that the registry knows.
@@ -165,7 +145,7 @@ impl Peer {
             id: Some(HexId(node.id)),
             label: node.card.label.to_string(),
             state: node.state.into(),
-            link: LinkWord::Down,
+            link: LinkPhase::Down,
             direction: None,
             rtt_us: None,
             addr: node.card.addrs.first().copied(),

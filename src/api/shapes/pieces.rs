@@ -4,10 +4,10 @@ use kith_actors::messages;
 use kith_mesh::ParseIdError;
 use kith_pieces::FileId;
 use kith_pieces::event::TransferId;
-use kith_pieces::rows::{self, Bottleneck};
+use kith_pieces::rows::{self, Bottleneck, TransferPhase};
 use serde::{Deserialize, Serialize};
 
-use super::{Delivery, HexId, same_variants};
+use super::{Delivery, HexId};
 
 /// A file id written as 64 hex digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -48,7 +48,7 @@ pub struct Transfer {
     /// Whether it shares or downloads a file.
     pub kind: Kind,
     /// Its phase.
-    pub phase: Phase,
+    pub phase: TransferPhase,
     /// The file, once it is known.
     pub file_id: Option<HexFile>,
     /// The name of the file, once it is known; hostile text until escaped.
@@ -103,43 +103,6 @@ pub enum Kind {
     /// Downloads a file.
     Get,
 }
-
-/// The phase of a transfer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum Phase {
-    /// Waits for its turn.
-    Waiting,
-    /// Reads and hashes what is on disk.
-    Hashing,
-    /// Searches for nodes that hold the file.
-    Seeking,
-    /// Receives pieces.
-    Fetching,
-    /// Waits for room on the disk.
-    Full,
-    /// Puts the file into its place.
-    Finishing,
-    /// Is verified and in its place.
-    Done,
-    /// A person has stopped it. Its data stays.
-    Stopped,
-    /// Cannot go on.
-    Failed,
-}
-
-impl Phase {
-    pub fn as_str(self) -> &'static str {
-        serde_variant::to_variant_name(&self).expect("it is an enum")
-    }
-
-    pub fn is_over(self) -> bool {
-        matches!(self, Phase::Done | Phase::Stopped | Phase::Failed)
-    }
-}
-
-same_variants!(rows::TransferPhase => Phase: Waiting, Hashing, Seeking, Fetching, Full, Finishing, Done, Stopped, Failed);
 
 fn in_words(bottleneck: Bottleneck) -> Option<String> {
     let words = match bottleneck {

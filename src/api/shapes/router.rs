@@ -2,12 +2,10 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use kith_mesh::peers::{Nat, PortError, PortProtocol, RouterPort};
+use kith_mesh::peers::{PortError, PortProtocol, RouterPort};
 use serde::{Deserialize, Serialize};
 #[cfg(test)]
 use utoipa::openapi::{Object, ObjectBuilder, Type, schema::SchemaType};
-
-use super::same_variants;
 
 /// The router in front of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,25 +39,6 @@ fn protocol() -> Object {
     let words = ObjectBuilder::new().enum_values(Some(words));
     words.schema_type(types).description(Some(about)).build()
 }
-
-/// Whether a router changes the ports of a node's connections, according to the node's neighbors.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "kebab-case")]
-pub enum NatWord {
-    /// No neighbor in another network has reported this node's address yet.
-    #[default]
-    Unknown,
-    /// No router changes the addresses of connections.
-    None,
-    /// The router keeps the ports of connections. Two nodes behind such routers can link by dialling each other at the
-    /// same moment.
-    KeepsPorts,
-    /// The router gives each connection another port. Links with nodes behind other routers run over a third node.
-    ChangesPorts,
-}
-
-same_variants!(Nat => NatWord: Unknown, None, KeepsPorts, ChangesPorts);
 
 /// Why a router forwards no port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

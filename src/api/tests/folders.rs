@@ -5,7 +5,7 @@ use kith_mesh::access::FolderRole;
 use serde_json::json;
 
 use super::*;
-use crate::folders::{MemberPresence, NoticeKind};
+use crate::folders::NoticeKind;
 
 type Change = fn(&mut ShownFolder);
 
@@ -392,7 +392,7 @@ fn a_missing_folder_advises_mounting_first_and_calls_no_online_device_offline() 
         Vec::from_iter(notice.fixes.iter().map(|fix| fix.destructive)),
         [false, false, true]
     );
-    assert_eq!(folder.presence_of(&folder.members[0]), MemberPresence::Online);
+    assert_eq!(folder.presence_of(&folder.members[0]), Presence::Online);
 }
 
 #[actix::test]

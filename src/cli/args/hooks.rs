@@ -3,6 +3,8 @@
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use kith_actors::hooks::EventKind;
+use kith_base::text::variant_name;
+use strum::VariantArray;
 
 /// Arguments of `events`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -51,6 +53,6 @@ impl HooksArgs {
 }
 
 fn event_kind() -> impl TypedValueParser<Value = EventKind> {
-    let names = PossibleValuesParser::new(EventKind::ALL.map(EventKind::as_str));
+    let names = PossibleValuesParser::new(EventKind::VARIANTS.iter().map(variant_name));
     names.try_map(|name| EventKind::named(&name).ok_or("unknown event"))
 }

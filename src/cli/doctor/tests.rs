@@ -544,7 +544,7 @@ fn what_the_router_makes_of_it() {
         assert!(closed.what.contains("192.168.1.1 forwards no port (because)"), "{closed:?}");
         assert!(closed.remedy.contains(remedy), "{closed:?}");
     }
-    answers(&mut facts).status.nat = kith_api::shapes::NatWord::KeepsPorts;
+    answers(&mut facts).status.nat = kith_mesh::peers::Nat::KeepsPorts;
     let kept = checks::all(&facts).into_iter().find(|check| check.name == "reach");
     let kept = kept.expect("it is checked");
     assert!(kept.result == Outcome::Ok && kept.what.contains("hole punching can work"), "{kept:?}");
@@ -717,7 +717,7 @@ fn only_a_device_that_does_not_answer_may_have_moved() {
     daemon.status.nodes_alive = 1;
     for peer in &mut daemon.peers.peers {
         peer.state = kith_api::shapes::NodeState::Failed;
-        peer.link = kith_api::shapes::LinkWord::Down;
+        peer.link = kith_mesh::peers::LinkPhase::Down;
     }
     let told = text(&facts);
     assert!(told.contains("bob (home.example:8100) is offline"), "{told}");

@@ -1,8 +1,9 @@
 //! `folder conflicts` and `folder resolve`.
 
-use kith_api::folders::{AskResolve, Folder, Keep, Leftovers, LostVersion};
+use kith_api::folders::{AskResolve, Folder, Keep};
 use kith_api::op;
 use kith_api::shapes::Shaped;
+use kith_store::folders::{Leftovers, LostVersion};
 
 use super::call_and_print;
 use super::naming::{around, list};

@@ -4,8 +4,8 @@ use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 
 use kith_api::folders::{
-    AskAboutFolder, AskFolderOptions, AskMoveFolder, AskRescan, AskRevert, Folder, FolderResult,
-    PathAction, quantity,
+    Action, AskAboutFolder, AskFolderOptions, AskMoveFolder, AskRescan, AskRevert, Folder,
+    FolderResult, quantity,
 };
 use kith_api::op;
 use kith_api::operation::Request;
@@ -54,7 +54,7 @@ pub fn revert(client: &Client, one: &OneFolder, dry_run: bool, yes: bool) -> Res
     if !dry_run && !yes && io::stdin().is_terminal() && io::stderr().is_terminal() {
         let preview = AskRevert { dry_run: true, ..ask.clone() };
         let plan = client.call(&op::revert_folder(&preview))?;
-        if plan.changes.iter().any(|change| change.action != PathAction::Deleted) {
+        if plan.changes.iter().any(|change| change.action != Action::Deleted) {
             prompt::confirm(false, &reverted(&plan, true), "Discard these changes?")?;
         }
         ask.shown_count = Some(plan.result.count);

@@ -5,11 +5,11 @@ use std::thread;
 use std::time::Duration;
 
 use kith_api::folders::{
-    AskFolderWait, AskShareFolder, Folder, FolderAccess, FolderOffer, FolderState, Folders,
+    AskFolderWait, AskShareFolder, Folder, FolderAccess, FolderActivity, FolderOffer, Folders,
 };
-use kith_api::members::MemberRole;
 use kith_api::op;
 use kith_api::shapes::HexId;
+use kith_members::ListRole;
 use kith_store::unix_ms;
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::typed::folded;
@@ -325,7 +325,7 @@ pub fn backup(flags: &Flags, args: &BackupArgs, style: TerminalStyle) -> Result<
     }
     let list = client.call(&op::list_members())?;
     if let Some(me) =
-        list.members.iter().find(|one| one.id == list.me && one.role != MemberRole::Admin)
+        list.members.iter().find(|one| one.id == list.me && one.role != ListRole::Admin)
     {
         let remedy = format!(
             "sync the folder with an admin and back it up there, or run there: {PROGRAM} members promote {}",
@@ -390,8 +390,8 @@ pub fn restore(flags: &Flags, args: &RestoreOrRecoverArgs) -> Result<(), CliErro
             );
         }
         let folder = path.and_then(|path| naming::folder_of(all, path));
-        if let Some(folder) =
-            folder.filter(|one| matches!(one.state, FolderState::Missing | FolderState::Paused))
+        if let Some(folder) = folder
+            .filter(|one| matches!(one.state, FolderActivity::Missing | FolderActivity::Paused))
             && let Some(notice) = folder.notices.iter().find(|notice| !notice.fixes.is_empty())
         {
             return Err(CliError::new(

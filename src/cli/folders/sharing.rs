@@ -7,8 +7,8 @@ use kith_api::folders::{
     AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, AskShareFolder, AskUnshareFolder,
     FolderAccess, FolderOffer, FolderShared, ShareOutcome, quantity,
 };
-use kith_api::members::MemberRole;
 use kith_api::op;
+use kith_members::ListRole;
 use kith_os::space::Space;
 use kith_store::unix_ms;
 use kith_text::program::{KITH, PROGRAM};
@@ -267,7 +267,7 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
 fn take_over(client: &Client) -> Result<(), CliError> {
     let list = client.call(&op::list_members())?;
     let Some(own) = list.own().filter(|own| own.replaces.is_some()) else { return Ok(()) };
-    if own.role == MemberRole::Admin {
+    if own.role == ListRole::Admin {
         replicas::renew_exposed_codes(client)?;
     }
     print(&table::inherited(&client.call(&op::folders())?.inherited))

@@ -1,7 +1,7 @@
 //! Warns before the only admin, or the machine with the owner key, leaves its network.
 
-use kith_api::members::{MemberRole, Members};
-use kith_members::Standing;
+use kith_api::members::Members;
+use kith_members::{ListRole, Standing};
 use kith_text::program::{KITH, PROGRAM};
 
 use super::prompt;
@@ -16,11 +16,11 @@ pub fn warning(standing: &Standing) -> Option<String> {
 
 /// [`warning`] by the list of a running daemon.
 fn warning_by_list(list: &Members) -> Option<String> {
-    let own = list.own().filter(|own| own.role != MemberRole::Removed)?;
+    let own = list.own().filter(|own| own.role != ListRole::Removed)?;
     let others = list.members.iter().filter(|member| member.id != own.id);
-    let roles: Vec<MemberRole> =
-        others.map(|member| member.role).filter(|role| *role != MemberRole::Removed).collect();
-    let is_only_admin = own.role == MemberRole::Admin && !roles.contains(&MemberRole::Admin);
+    let roles: Vec<ListRole> =
+        others.map(|member| member.role).filter(|role| *role != ListRole::Removed).collect();
+    let is_only_admin = own.role == ListRole::Admin && !roles.contains(&ListRole::Admin);
     loss(is_only_admin, own.has_owner_key).filter(|_| !roles.is_empty())
 }
 

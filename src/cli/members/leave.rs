@@ -3,10 +3,11 @@
 use std::io::{self, IsTerminal};
 use std::time::{Duration, Instant};
 
-use kith_api::members::{AskRemoveMember, Member, MemberRole, Members};
+use kith_api::members::{AskRemoveMember, Member, Members};
 use kith_api::op;
 use kith_api::requests::{AskConnect, Rejoin};
 use kith_api::shapes::Peer;
+use kith_members::ListRole;
 use kith_mesh::peers::REFUSED_AS_REMOVED;
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::{device_argument, escape, first_few};
@@ -48,7 +49,7 @@ pub fn leave(flags: &Flags, args: LeaveArgs) -> Result<(), CliError> {
     let own = shared.and_then(Members::own);
     if let Some((list, own)) = shared.zip(own)
         && (args.yes || is_attended)
-        && (own.role == MemberRole::Removed || remove_self(&client, list, own, args)?)
+        && (own.role == ListRole::Removed || remove_self(&client, list, own, args)?)
     {
         let other = await_confirmation(&client, own)?;
         client.stop(&op::leave())?;
@@ -62,7 +63,7 @@ pub fn leave(flags: &Flags, args: LeaveArgs) -> Result<(), CliError> {
     last_admin::confirm_listed(list.as_ref(), true)?;
     let leaving = client.stop(&op::leave())?.body()?;
     let outlook = match own.map(|own| own.role) {
-        Some(MemberRole::Removed) => "This device was already removed from the network.".into(),
+        Some(ListRole::Removed) => "This device was already removed from the network.".into(),
         Some(_) => format!(
             "This device is still a member, and can rejoin at its next start. To remove it permanently, start it and run: \
              {KITH} leave --yes"
@@ -73,7 +74,7 @@ pub fn leave(flags: &Flags, args: LeaveArgs) -> Result<(), CliError> {
 }
 
 fn has_others(list: &Members) -> bool {
-    list.members.iter().any(|member| member.id != list.me && member.role != MemberRole::Removed)
+    list.members.iter().any(|member| member.id != list.me && member.role != ListRole::Removed)
 }
 
 /// Returns false if nobody answers the question.
@@ -114,7 +115,7 @@ fn remove_self(
             None => return Ok(false),
         }
     }
-    if own.has_owner_key && own.role != MemberRole::Admin && list.successor().is_some() {
+    if own.has_owner_key && own.role != ListRole::Admin && list.successor().is_some() {
         succession::surrender_key(client)?;
     }
     client.reply(&op::remove_member(&AskRemoveMember { dry_run: false, ..ask })).map(|_| true)

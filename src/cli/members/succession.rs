@@ -4,8 +4,9 @@ use std::time::{Duration, Instant};
 
 use kith_api::folders::Folder;
 use kith_api::invitation::Replacement;
-use kith_api::members::{ListState, Member, MemberRole, Members};
+use kith_api::members::{ListState, Member, Members};
 use kith_api::op;
+use kith_members::ListRole;
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::{escape, first_few};
 
@@ -23,7 +24,7 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(3);
 const OFFERS_SETTLE: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(10));
 
 fn is_admin(list: &Members) -> bool {
-    list.own().is_some_and(|own| own.role == MemberRole::Admin)
+    list.own().is_some_and(|own| own.role == ListRole::Admin)
 }
 
 fn names<'a>(members: impl Iterator<Item = &'a Member>) -> Option<String> {
@@ -34,7 +35,7 @@ fn names<'a>(members: impl Iterator<Item = &'a Member>) -> Option<String> {
 /// Explains an invitation that replaces `old`, and what it has changed in the list.
 pub fn outlook(old: &str, plan: Replacement, before: &Members, after: &Members) -> String {
     let mut entries = after.members.iter().filter(|member| member.name == old);
-    let member = entries.find(|member| member.role != MemberRole::Removed);
+    let member = entries.find(|member| member.role != ListRole::Removed);
     let old = escape(old);
     let role = if plan.becomes_admin { " as an admin" } else { "" };
     let mut text = match member {
@@ -67,10 +68,10 @@ pub fn outlook(old: &str, plan: Replacement, before: &Members, after: &Members) 
 fn new_list(before: &Members, after: &Members) -> String {
     let others = || {
         let others = after.members.iter().filter(|member| member.id != after.me);
-        others.filter(|member| member.role != MemberRole::Removed)
+        others.filter(|member| member.role != ListRole::Removed)
     };
     let was_admin = |member: &&Member| {
-        before.members.iter().any(|old| old.id == member.id && old.role == MemberRole::Admin)
+        before.members.iter().any(|old| old.id == member.id && old.role == ListRole::Admin)
     };
     let mut text = format!(
         "started a new member list, in which the old owner key and recovery code are void\n\
@@ -99,7 +100,7 @@ pub fn arrive(client: &Client) -> Result<(), CliError> {
     // Without the whole list, `status` says what is left to do.
     let list = poll(LIST_TIMEOUT, || Ok(Some(read()?).filter(is_whole)))?;
     let has_lost_key = |list: &Members| {
-        let old = list.predecessor().filter(|old| old.role == MemberRole::Removed);
+        let old = list.predecessor().filter(|old| old.role == ListRole::Removed);
         is_admin(list) && old.is_some_and(|old| old.has_owner_key)
     };
     let mut offers = (0, Instant::now());

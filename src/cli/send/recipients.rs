@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use kith_api::members::MemberRole;
 use kith_api::op;
 use kith_api::shapes::Correspondence;
+use kith_members::ListRole;
 use kith_text::typed::{bare, folded};
 
 use crate::cli::client::Client;
@@ -65,7 +65,7 @@ fn distinct<'a>(client: &Client, names: Vec<&'a str>) -> Result<Vec<&'a str>, Cl
                 LEAVE_OUT,
             ));
         }
-        if list.members.iter().any(|member| member.id == id && member.role == MemberRole::Removed) {
+        if list.members.iter().any(|member| member.id == id && member.role == ListRole::Removed) {
             let why = format!("{name} was removed from the network");
             return Err(CliError::new(Exit::Failed, NOTHING_SENT, why, LEAVE_OUT));
         }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use kith_api::members::Members;
 use kith_api::op;
-use kith_api::shapes::LinkWord;
+use kith_mesh::peers::LinkPhase;
 use kith_text::escape;
 use kith_text::program::KITH;
 
@@ -154,7 +154,7 @@ fn lacks_own_entry(members: &Members) -> bool {
 fn wait_for_peers(client: &Client, connect: Option<String>) -> Result<String, CliError> {
     let connected = || {
         let peers = client.call(&op::peers())?.peers;
-        let up = peers.iter().filter(|peer| peer.link == LinkWord::Up && !peer.label.is_empty());
+        let up = peers.iter().filter(|peer| peer.link == LinkPhase::Up && !peer.label.is_empty());
         let names: Vec<String> = up.take(10).map(|peer| escape(&peer.label)).collect();
         Ok((!names.is_empty()).then(|| names.join(", ")))
     };

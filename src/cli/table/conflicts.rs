@@ -1,7 +1,8 @@
 //! Formats the conflicts of synced folders: their list, the two sides of one, and its resolution.
 
 use jiff::tz::TimeZone;
-use kith_api::folders::{ConflictSides, FoundFile, Keep, LostVersion, Resolved, quantity};
+use kith_api::folders::{ConflictSides, Keep, Resolved, quantity};
+use kith_store::folders::{FoundFile, LostVersion};
 use kith_text::program::KITH;
 use kith_text::{in_shell, size, written};
 
@@ -113,9 +114,9 @@ mod tests {
     fn the_difference_is_escaped_and_each_choice_is_tied_to_what_was_shown() {
         let found = samples::conflict();
         let sides = ConflictSides {
-            current: found.current.map(FoundFile::from),
-            copy: found.copy.into(),
-            diff: Some("@@ -1 +1 @@\n-milk\n+tea\u{1b}\n".into()),
+            current: found.current,
+            copy: found.copy,
+            diff: Some(" -1 +1 \n-milk\n+tea\u{1b}\n".into()),
             not_text: None,
             state: found.state,
         };

@@ -1,7 +1,9 @@
 //! Both sides of a conversation.
 
 use kith_api::requests::Deleted;
-use kith_api::shapes::{Correspondence, Exchanged, LetterState};
+use kith_api::shapes::{Correspondence, Exchanged};
+use kith_base::text::variant_name;
+use kith_mail::rows::LetterState;
 use kith_text::escape_to;
 use kith_text::program::KITH;
 
@@ -43,7 +45,7 @@ fn writer(letter: &Exchanged, them: &str) -> String {
     match letter.state {
         None => them.to_owned(),
         Some(LetterState::Delivered | LetterState::Read) => "you".into(),
-        Some(state) => format!("you ({})", state.as_str()),
+        Some(state) => format!("you ({})", variant_name(state)),
     }
 }
 

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use kith_api::shapes::{Delivery, DeliveryState, Kind, Phase, Transfers};
+use kith_api::shapes::{Delivery, Kind, Transfers};
+use kith_base::text::variant_name;
+use kith_pieces::deliveries::DeliveryState;
+use kith_pieces::rows::TransferPhase;
 use kith_text::{escape, size};
 
 use super::super::terminal_style::TerminalStyle;
@@ -24,7 +27,7 @@ pub fn all_transfers(all: &Transfers, now_ms: u64, style: TerminalStyle) -> Stri
         // Such a share is done once the file is read, which a person takes for its arrival.
         let sent = BTreeSet::from_iter(all.sent.iter().map(|file| Some(file.file_id)));
         shown.retain(|one| {
-            let is_read = one.kind == Kind::Share && one.phase == Phase::Done;
+            let is_read = one.kind == Kind::Share && one.phase == TransferPhase::Done;
             !(is_read
                 && one.problem.is_none()
                 && one.left_out.is_empty()
@@ -51,7 +54,7 @@ fn sent_files(files: &[Delivery], now_ms: u64, style: TerminalStyle) -> String {
             Cell::number(size(file.bytes)),
             other_end(file).into(),
             Cell::number(ago(file.at_ms, now_ms)),
-            Cell::colored(file.state.as_str(), color),
+            Cell::colored(variant_name(file.state), color),
             detail(file).unwrap_or_else(|| "-".into()).into(),
         ]);
     }
@@ -74,6 +77,6 @@ fn detail(file: &Delivery) -> Option<String> {
 
 /// The state of a file with its reason or progress: `waiting (desk is offline)`.
 pub fn delivery_state(file: &Delivery) -> String {
-    let state = file.state.as_str();
+    let state = variant_name(file.state);
     detail(file).map_or_else(|| state.into(), |detail| format!("{state} ({detail})"))
 }

@@ -1,6 +1,8 @@
 //! Tables of files and transfers, and the progress line of a transfer.
 
-use kith_api::shapes::{AudienceMember, File, HexId, Kind, Phase, Receiver, Transfer};
+use kith_api::shapes::{AudienceMember, File, HexId, Kind, Receiver, Transfer};
+use kith_base::text::variant_name;
+use kith_pieces::rows::TransferPhase;
 use kith_text::program::KITH;
 use kith_text::{UNITS, escape, escape_to, quantity, size};
 
@@ -120,14 +122,14 @@ fn troubles(t: &Transfer) -> String {
 
 fn phase(t: &Transfer, style: TerminalStyle) -> Cell {
     let color = match t.phase {
-        Phase::Done => Color::Green,
-        Phase::Failed | Phase::Full => Color::Red,
-        Phase::Stopped => Color::Grey,
+        TransferPhase::Done => Color::Green,
+        TransferPhase::Failed | TransferPhase::Full => Color::Red,
+        TransferPhase::Stopped => Color::Grey,
         _ => Color::Yellow,
     };
     let word = match (t.kind, t.phase) {
-        (Kind::Share, Phase::Done) => "shared",
-        (_, phase) => phase.as_str(),
+        (Kind::Share, TransferPhase::Done) => "shared",
+        (_, phase) => variant_name(phase),
     };
     Cell::colored(style.word(activity(t), word), color)
 }
@@ -201,8 +203,8 @@ pub fn progress(t: &Transfer) -> String {
 
 fn lacks_holders(t: &Transfer) -> bool {
     match t.phase {
-        Phase::Seeking => t.unheld || t.seconds >= SEEKING_S,
-        Phase::Fetching => t.unheld,
+        TransferPhase::Seeking => t.unheld || t.seconds >= SEEKING_S,
+        TransferPhase::Fetching => t.unheld,
         _ => false,
     }
 }
@@ -210,21 +212,23 @@ fn lacks_holders(t: &Transfer) -> bool {
 /// The state of a transfer.
 pub fn standing(t: &Transfer) -> String {
     match t.phase {
-        Phase::Waiting => "queued".into(),
-        Phase::Seeking if lacks_holders(t) => "the sender is unavailable; waiting".into(),
-        Phase::Seeking => "looking for devices that have it".into(),
-        Phase::Fetching if lacks_holders(t) => {
+        TransferPhase::Waiting => "queued".into(),
+        TransferPhase::Seeking if lacks_holders(t) => "the sender is unavailable; waiting".into(),
+        TransferPhase::Seeking => "looking for devices that have it".into(),
+        TransferPhase::Fetching if lacks_holders(t) => {
             let problem = t.problem.as_deref().map(|problem| format!("; {}", sentence(problem)));
             let problem = problem.unwrap_or_default();
             format!("{}{problem}; no device that has the rest is reachable; waiting", amounts(t))
         }
-        Phase::Hashing | Phase::Fetching => amounts(t),
-        Phase::Full => {
+        TransferPhase::Hashing | TransferPhase::Fetching => amounts(t),
+        TransferPhase::Full => {
             let problem = t.problem.as_deref().map(sentence);
             join(["waiting for free disk space".into()].into_iter().chain(problem), "")
         }
-        Phase::Finishing => "complete; moving it into place".into(),
-        Phase::Done | Phase::Stopped | Phase::Failed => t.phase.as_str().into(),
+        TransferPhase::Finishing => "complete; moving it into place".into(),
+        TransferPhase::Done | TransferPhase::Stopped | TransferPhase::Failed => {
+            variant_name(t.phase).into()
+        }
     }
 }
 
@@ -302,13 +306,13 @@ mod tests {
         all.push(get(|t| {
             t.transfer = 3;
             t.name = String::new();
-            (t.phase, t.unheld, t.bytes, t.bytes_per_second) = (Phase::Seeking, true, 0, 0);
+            (t.phase, t.unheld, t.bytes, t.bytes_per_second) = (TransferPhase::Seeking, true, 0, 0);
             t.bottleneck = Some("the sender is unavailable".into());
             (t.eta_s, t.sources) = (None, vec![]);
         }));
         all.push(get(|t| {
             t.transfer = 4;
-            t.phase = Phase::Failed;
+            t.phase = TransferPhase::Failed;
             (t.eta_s, t.bottleneck, t.sources) = (None, None, vec![]);
             t.problem = Some("the disk failed: input/output error; try another directory".into());
         }));
@@ -362,10 +366,10 @@ mod tests {
     fn one_line_says_how_it_goes_on() {
         for (change, line) in [
             ((|_| {}) as fn(&mut Transfer), "62 % 635/1024 MiB 480 MiB/s 2 devices ETA 0:01"),
-            (|t| t.phase = Phase::Waiting, "queued"),
-            (|t| t.phase = Phase::Seeking, "looking for devices that have it"),
+            (|t| t.phase = TransferPhase::Waiting, "queued"),
+            (|t| t.phase = TransferPhase::Seeking, "looking for devices that have it"),
             (
-                |t| (t.phase, t.seconds) = (Phase::Seeking, 4.0),
+                |t| (t.phase, t.seconds) = (TransferPhase::Seeking, 4.0),
                 "the sender is unavailable; waiting (Ctrl-C returns, and the daemon keeps waiting)",
             ),
             (
@@ -377,12 +381,12 @@ mod tests {
                  returns, and the daemon keeps waiting)",
             ),
             (
-                |t| (t.kind, t.phase) = (Kind::Share, Phase::Hashing),
+                |t| (t.kind, t.phase) = (Kind::Share, TransferPhase::Hashing),
                 "62 % 635/1024 MiB 480 MiB/s ETA 0:01",
             ),
-            (|t| t.phase = Phase::Finishing, "complete; moving it into place"),
+            (|t| t.phase = TransferPhase::Finishing, "complete; moving it into place"),
             (
-                |t| (t.phase, t.problem) = (Phase::Full, Some("no space left\n".into())),
+                |t| (t.phase, t.problem) = (TransferPhase::Full, Some("no space left\n".into())),
                 "waiting for free disk space, no space left\\n",
             ),
             (|t| (t.bytes, t.bytes_done) = (5, 5), "100 % 5/5 B 480 MiB/s 2 devices ETA 0:01"),
@@ -434,7 +438,7 @@ mod tests {
         files.iter_mut().for_each(|f| {
             (f.name, f.path, f.problem) = (evil.into(), evil.into(), Some(evil.into()));
         });
-        all[1].phase = Phase::Full;
+        all[1].phase = TransferPhase::Full;
         for text in [
             transfers(&all, TerminalStyle::default()),
             pieces(&files, TerminalStyle::default()),

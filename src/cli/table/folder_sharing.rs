@@ -1,8 +1,9 @@
 //! Formats the offers of folders, and who has a folder.
 
 use kith_api::folders::{
-    FolderAccess, FolderOffer, FolderParticipants, MemberPresence, OfferState, OfferedSize,
+    FolderAccess, FolderOffer, FolderParticipants, OfferState, OfferedSize, Presence,
 };
+use kith_base::text::variant_name;
 use kith_text::program::KITH;
 use kith_text::{escape, size};
 
@@ -66,10 +67,10 @@ pub fn folder_members(all: &FolderParticipants, now_ms: u64, style: TerminalStyl
     }
     let mut table = Table::new(&MEMBERS, style);
     for member in &all.members {
-        let states = [member.presence.map(MemberPresence::as_str), member.offer.map(offer_state)];
+        let states = [member.presence.map(variant_name), member.offer.map(offer_state)];
         let contact = match (member.presence, member.last_contact_ms) {
             (None, _) => String::new(),
-            (Some(MemberPresence::Online), _) => "now".into(),
+            (Some(Presence::Online), _) => "now".into(),
             (_, Some(ms)) => format!("{} ago", ago(ms, now_ms)),
             (_, None) => "never".into(),
         };

@@ -1,10 +1,11 @@
 //! Formats the status of synced folders.
 
 use kith_api::folders::{
-    Folder, FolderNotice, FolderSafety, FolderState, Folders, LostVersion, MemberPresence,
-    NoticeKind, Reverted, quantity,
+    Folder, FolderActivity, FolderNotice, FolderSafety, Folders, NoticeKind, Presence, Reverted,
+    quantity,
 };
-use kith_store::folders::SKIPPED_MAX;
+use kith_base::text::variant_name;
+use kith_store::folders::{LostVersion, SKIPPED_MAX};
 use kith_text::program::KITH;
 use kith_text::typed::folded;
 use kith_text::{COMMAND_COLUMNS_MAX, escape, size, tame};
@@ -88,8 +89,7 @@ pub fn folder_details(
         table.pair(word, line);
     }
     for member in &folder.members {
-        if let Some(ms) = member.copy.as_of_ms.filter(|_| member.presence != MemberPresence::Online)
-        {
+        if let Some(ms) = member.copy.as_of_ms.filter(|_| member.presence != Presence::Online) {
             table.pair(
                 "complete",
                 format!("on {}, as of {} ago", escape(&member.label), ago(ms, now_ms)),
@@ -103,7 +103,7 @@ pub fn folder_details(
     table.pair("history", if folder.paused { "not measured while paused".into() } else { usage });
     table.pair("options", folder_options(folder));
     for change in &folder.local_paths {
-        table.pair(&format!("{} here", change.action.as_str()), sentence(&change.path));
+        table.pair(&format!("{} here", variant_name(change.action)), sentence(&change.path));
     }
     let unlisted = folder.local_changes.saturating_sub(folder.local_paths.len() as u64);
     if unlisted > 0 {
@@ -172,7 +172,7 @@ pub fn reverted(done: &Reverted, dry_run: bool) -> String {
     let changes = quantity(count, "change");
     let mut text = format!("{verb} {changes} in {name}; replaced local files go to the history\n");
     for change in &done.changes {
-        text += &format!("  {} here: {}\n", change.action.as_str(), sentence(&change.path));
+        text += &format!("  {} here: {}\n", variant_name(change.action), sentence(&change.path));
     }
     match count.saturating_sub(done.changes.len() as u64) {
         0 => text,
@@ -240,17 +240,18 @@ pub(super) fn command(text: &str) -> String {
 fn members(folder: &Folder, now_ms: u64, style: TerminalStyle) -> String {
     let mut table = Table::new(&MEMBERS, style);
     for member in &folder.members {
-        let apart = matches!(member.presence, MemberPresence::Offline | MemberPresence::Connecting);
+        let apart = matches!(member.presence, Presence::Offline | Presence::Connecting);
         let contact = match member.last_contact_ms {
             _ if !apart => "now".into(),
             Some(ms) => format!("{} ago", ago(ms, now_ms)),
             None => "never".into(),
         };
-        let released = if folder.paused { "unknown" } else { folder.presence_of(member).as_str() };
+        let released =
+            if folder.paused { "unknown" } else { variant_name(folder.presence_of(member)) };
         table.row([
             escape(&member.label).into(),
             member.id.0.short().into(),
-            style.word(folder.presence_of(member).as_str(), released).into(),
+            style.word(variant_name(folder.presence_of(member)), released).into(),
             member.access().as_str().into(),
             Cell::number(member.backlog.map_or("unknown".into(), |count| count.to_string())),
             contact.into(),
@@ -295,7 +296,7 @@ pub fn folder(folder: &Folder) -> String {
 
 fn state(folder: &Folder, for_terminal: bool) -> String {
     match folder.label() {
-        _ if folder.state == FolderState::Syncing && folder.wanted > 0 => {
+        _ if folder.state == FolderActivity::Syncing && folder.wanted > 0 => {
             format!("{} to sync", folder.wanted)
         }
         // Scripts match the released words.
@@ -325,7 +326,7 @@ mod tests {
         Folder {
             name: name.into(),
             path: format!("/srv/{name}"),
-            state: FolderState::Syncing,
+            state: FolderActivity::Syncing,
             receive_only: false,
             files: 12,
             bytes: 3 << 20,

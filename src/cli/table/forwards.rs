@@ -2,7 +2,8 @@
 
 use std::fmt::Write;
 
-use kith_api::requests::{DefinedIn, Forwards, OfferClient};
+use kith_actors::messages::ForwardSource;
+use kith_api::requests::{Forwards, OfferClient};
 use kith_text::{escape, size};
 
 use super::{Column, Table, sentence};
@@ -27,11 +28,11 @@ const OFFERS: [Column; 7] = [
     Column::new("SOURCE").spare(0),
 ];
 
-fn source(source: DefinedIn) -> &'static str {
+fn source(source: ForwardSource) -> &'static str {
     match source {
-        DefinedIn::Temporary => "temporary",
-        DefinedIn::Saved => "saved",
-        DefinedIn::Settings => "settings",
+        ForwardSource::Temporary => "temporary",
+        ForwardSource::Saved => "saved",
+        ForwardSource::Settings => "settings",
     }
 }
 
@@ -77,7 +78,7 @@ pub fn forwards(all: &Forwards, style: TerminalStyle) -> String {
             open(forward.connections, forward.interrupted).into(),
             size(forward.bytes_sent).into(),
             size(forward.bytes_received).into(),
-            source(DefinedIn::Temporary).to_owned().into(),
+            source(ForwardSource::Temporary).to_owned().into(),
         ]);
     }
     let mut text = if all.forwards.is_empty() && all.stdio.is_empty() {

@@ -1,6 +1,8 @@
 //! Problems, and the health of one device.
 
-use kith_api::health::{DeviceHealth, HealthVerdict, NetworkHealth, Problem, ProblemSeverity};
+use kith_api::health::{DeviceHealth, NetworkHealth, Problem};
+use kith_base::text::variant_name;
+use kith_health::{Severity, Verdict};
 use kith_text::program::KITH;
 use kith_text::{COMMAND_COLUMNS_MAX, escape, escape_to, size};
 
@@ -12,7 +14,7 @@ const NOTES_MAX: usize = 10;
 /// Each problem with its details in a second line, and then the notes.
 pub(super) fn problems(all: &[Problem], now_ms: u64) -> String {
     let (notes, problems): (Vec<_>, Vec<_>) =
-        all.iter().partition(|problem| problem.severity == ProblemSeverity::Note);
+        all.iter().partition(|problem| problem.severity == Severity::Note);
     let mut text = String::new();
     for problem in problems {
         let (mark, verb) = match problem.muted {
@@ -25,7 +27,7 @@ pub(super) fn problems(all: &[Problem], now_ms: u64) -> String {
             "  {mark} {}\n    {}, {}, for {}{} ({KITH} {verb} {})\n",
             line(problem),
             escape(&problem.kind),
-            problem.severity.as_str(),
+            variant_name(problem.severity),
             age(now_ms.saturating_sub(problem.since_ms)),
             report.unwrap_or_default(),
             escape(&problem.id),
@@ -42,9 +44,9 @@ pub(super) fn problems(all: &[Problem], now_ms: u64) -> String {
 pub fn device_health(health: &NetworkHealth, now_ms: u64, style: TerminalStyle) -> String {
     let one = |device: &DeviceHealth| {
         let word = match device.health {
-            HealthVerdict::Ok => painted("ok", "32", style),
-            HealthVerdict::Degraded => painted("degraded", "31", style),
-            HealthVerdict::Unknown => "of unknown health".into(),
+            Verdict::Ok => painted("ok", "32", style),
+            Verdict::Degraded => painted("degraded", "31", style),
+            Verdict::Unknown => "of unknown health".into(),
         };
         let head = format!("{} ({}) is {word}\n", label(&device.label), device.id.0.short());
         head + &problems(&health.problems, now_ms) + &facts(device, now_ms, style)
@@ -97,7 +99,7 @@ mod tests {
     fn a_problem_shows_its_age_and_that_of_its_report_and_stays_text() {
         let old = Problem { reported_ms: Some(1), line: "nas: \x1b[2J".into(), ..problem() };
         let muted = Problem { muted: true, ..problem() };
-        let note = Problem { severity: ProblemSeverity::Note, line: "older".into(), ..problem() };
+        let note = Problem { severity: Severity::Note, line: "older".into(), ..problem() };
         let text = problems(&[vec![old, muted], vec![note; 12]].concat(), 180_001);
         let lines = Vec::from_iter(text.lines().map(str::trim));
         assert_eq!(lines[0], "! nas: \\u{1b}[2J");

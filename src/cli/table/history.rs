@@ -3,9 +3,10 @@
 use jiff::Timestamp;
 use jiff::tz::{AmbiguousOffset, TimeZone};
 use kith_api::folders::{
-    AskRestore, FolderLog, FolderMember, FolderVersions, PathAction, PathVersion, Restored,
+    Action, AskRestore, FolderLog, FolderMember, FolderVersions, PathVersion, Restored,
     VersionKind, quantity, restore_command,
 };
+use kith_base::text::variant_name;
 use kith_text::program::KITH;
 use kith_text::{escape, size};
 
@@ -67,11 +68,11 @@ pub fn folder_log(log: &FolderLog, zone: &TimeZone, style: TerminalStyle) -> Str
     let mut table = Table::new(&LOG, style);
     for change in &log.changes {
         let folder = change.folder.as_ref().map(|name| format!("{name}/")).unwrap_or_default();
-        let deleted = change.action == PathAction::Deleted;
+        let deleted = change.action == Action::Deleted;
         table.row([
             local_time(signed(change.at_ms), zone).into(),
             super::label(&change.by).into(),
-            change.action.as_str().into(),
+            variant_name(change.action).into(),
             Cell::number(if deleted { "-".into() } else { size(change.bytes) }),
             sentence(&format!("{folder}{}", change.path)).into(),
         ]);
@@ -248,7 +249,7 @@ mod tests {
             at_ms: AT_MS,
             folder: Some("notes".into()),
             path: "a\u{1b}b".into(),
-            action: PathAction::Deleted,
+            action: Action::Deleted,
             by: "bob".into(),
             bytes: 0,
         };

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use kith_api::shapes::{
-    Conversation, Graph, HexId, Inbox, Letter, LetterState, Letters, Pushed, Received, Relays,
-    Transfer,
+    Conversation, Graph, HexId, Inbox, Letter, Letters, Pushed, Received, Relays, Transfer,
 };
+use kith_base::text::variant_name;
+use kith_mail::rows::LetterState;
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::{escape, escape_to, quantity, size, written};
 
@@ -65,14 +66,14 @@ pub fn pushed(pushed: &Pushed, now_ms: u64) -> String {
     let what = format!("message {} to {}", letter.id.0.short(), recipient(letter));
     match letter.state {
         LetterState::Queued | LetterState::Sent | LetterState::Stored => {
-            let state = letter.state.as_str();
+            let state = variant_name(letter.state);
             let span = span(letter.expires_ms.saturating_sub(letter.created_ms) / 1000);
             format!("{what}: {state}, kept here until it is delivered or {span} passed\n")
         }
         // A letter with the same `--id` was sent before.
         state => {
             let written = ago(letter.created_ms, now_ms);
-            format!("{what}: already {}; it was created {written} ago\n", state.as_str())
+            format!("{what}: already {}; it was created {written} ago\n", variant_name(state))
         }
     }
 }
@@ -114,7 +115,7 @@ pub fn turned(letter: &Letter, after: Duration) -> String {
     };
     let why = (!letter.why.is_empty()).then(|| sentence(&letter.why));
     let words = join([what].into_iter().chain(why), "");
-    format!("{} after {:.2} s: {words}\n", letter.state.as_str(), after.as_secs_f64())
+    format!("{} after {:.2} s: {words}\n", variant_name(letter.state), after.as_secs_f64())
 }
 
 /// `node pull`: a heading for each correspondent, then the letters, oldest first. `last` is the correspondent whose
@@ -250,13 +251,17 @@ fn state(state: LetterState) -> Cell {
         LetterState::Queued | LetterState::Sent | LetterState::Stored => Color::Yellow,
         LetterState::Expired | LetterState::Failed => Color::Red,
     };
-    Cell::colored(state.as_str(), color)
+    Cell::colored(variant_name(state), color)
 }
 
 /// `node letters show`. `graph` provides the names of relays.
 pub fn letter(letter: &Letter, graph: &Graph, now_ms: u64, style: TerminalStyle) -> String {
-    let head =
-        format!("message {} to {} is {}", letter.id.0, recipient(letter), letter.state.as_str());
+    let head = format!(
+        "message {} to {} is {}",
+        letter.id.0,
+        recipient(letter),
+        variant_name(letter.state)
+    );
     let mut table = Table::pairs(style);
     let mut row = |key: &str, value: String| table.pair(key, value);
     row("size", size(letter.bytes.into()));

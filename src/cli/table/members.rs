@@ -1,9 +1,9 @@
 //! Formats the member list, removals and invitations.
 
 use kith_api::members::{
-    InvitationState, Invitations, IssuedInvitation, ListState, Member, MemberRole, Members,
-    RemovedMember,
+    InvitationState, Invitations, IssuedInvitation, ListState, Member, Members, RemovedMember,
 };
+use kith_members::ListRole;
 use kith_text::program::KITH;
 use kith_text::{escape, quantity};
 
@@ -79,15 +79,13 @@ pub fn members(all: &Members, with_removed: bool, now_ms: u64, style: TerminalSt
 
 fn member_table(all: &Members, with_removed: bool, now_ms: u64, style: TerminalStyle) -> String {
     let mut table = Table::new(&MEMBERS, style);
-    for member in all
-        .members
-        .iter()
-        .filter(|m| with_removed || m.role != MemberRole::Removed || m.id == all.me)
+    for member in
+        all.members.iter().filter(|m| with_removed || m.role != ListRole::Removed || m.id == all.me)
     {
         let role = match member.role {
-            MemberRole::Admin => "admin",
-            MemberRole::Member => "member",
-            MemberRole::Removed => "removed",
+            ListRole::Admin => "admin",
+            ListRole::Member => "member",
+            ListRole::Removed => "removed",
         };
         let contact = match member.last_contact_ms {
             _ if member.id == all.me => style.word("this device", "this node").into(),

@@ -35,8 +35,10 @@ pub use forwards::{forwards, offers};
 pub use health::{device_health, muted};
 pub use history::{folder_log, local_time, restored, versions};
 use kith_api::shapes::{
-    Graph, Health, HexId, Link, LinkState, LinkWord, NodeState, Peer, Peers, Router, Status, Why,
+    Graph, Health, HexId, Link, LinkState, NodeState, Peer, Peers, Router, Status, Why,
 };
+use kith_base::text::variant_name;
+use kith_mesh::peers::LinkPhase;
 use kith_mesh::record::Direction;
 use kith_text::program::KITH;
 use kith_text::{escape, escape_to, quantity};
@@ -191,8 +193,8 @@ const VIA_OTHERS: &str = "via others";
 fn link_word(peer: &Peer) -> &'static str {
     let healthy = peer.state == NodeState::Alive && peer.problem.is_none() && !peer.banned;
     match peer.link {
-        LinkWord::Down if healthy => VIA_OTHERS,
-        link => link.as_str(),
+        LinkPhase::Down if healthy => VIA_OTHERS,
+        link => variant_name(link),
     }
 }
 
@@ -269,7 +271,7 @@ pub fn graph(graph: &Graph, now_ms: u64, style: TerminalStyle) -> String {
 }
 
 pub fn why(why: &Why, now_ms: u64, style: TerminalStyle) -> String {
-    let state = style.word(vocabulary::presence(why.state), why.state.as_str());
+    let state = style.word(vocabulary::presence(why.state), variant_name(why.state));
     let head = format!("{} ({}) is {state}\n", label(&why.label), why.id.0.short());
     if why.evidence.is_empty() {
         return format!("{head}no events recorded for it yet\n");
@@ -309,14 +311,14 @@ fn state(state: NodeState, style: TerminalStyle) -> Cell {
         NodeState::Failed | NodeState::Unreachable => Color::Red,
         NodeState::Left | NodeState::Unknown => Color::Grey,
     };
-    Cell::colored(style.word(vocabulary::presence(state), state.as_str()), color)
+    Cell::colored(style.word(vocabulary::presence(state), variant_name(state)), color)
 }
 
-fn link_color(link: LinkWord) -> Color {
+fn link_color(link: LinkPhase) -> Color {
     match link {
-        LinkWord::Up => Color::Green,
-        LinkWord::Connecting => Color::Yellow,
-        LinkWord::Down => Color::Grey,
+        LinkPhase::Up => Color::Green,
+        LinkPhase::Connecting => Color::Yellow,
+        LinkPhase::Down => Color::Grey,
     }
 }
 

@@ -1,7 +1,7 @@
 //! Formats encrypted replicas.
 
 use kith_api::folders::{
-    Folder, HostedReplica, InheritedFolder, ReplicaAction, ReplicaResults, ReplicaVerified,
+    Folder, HostedReplica, InheritedFolder, ReplicaAction, ReplicaResults, VerifyReport,
 };
 use kith_text::program::KITH;
 use kith_text::{device_argument, escape, in_shell, quantity, size};
@@ -143,7 +143,7 @@ pub fn replica_results(done: &ReplicaResults, action: ReplicaAction) -> String {
     lines.collect()
 }
 
-fn verified(found: &ReplicaVerified) -> String {
+fn verified(found: &VerifyReport) -> String {
     let mut damage =
         Vec::from_iter(found.log_repaired.then(|| "repaired its damaged list of files".to_owned()));
     damage.extend(

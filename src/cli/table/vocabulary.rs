@@ -1,6 +1,9 @@
 //! The words that people read in place of the column names and state values that scripts rely on.
 
-use kith_api::shapes::{Kind, LinkWord, NodeState, Peer, Phase, Status, Transfer};
+use kith_api::shapes::{Kind, NodeState, Peer, Status, Transfer};
+use kith_base::text::variant_name;
+use kith_mesh::peers::LinkPhase;
+use kith_pieces::rows::TransferPhase;
 use kith_text::quantity;
 
 use crate::cli::terminal_style::TerminalStyle;
@@ -34,10 +37,10 @@ fn online_or_offline(is_online: bool) -> &'static str {
 /// How traffic reaches a device.
 pub fn connection(peer: &Peer) -> &'static str {
     match peer.link {
-        LinkWord::Up if peer.over.is_empty() => "direct",
+        LinkPhase::Up if peer.over.is_empty() => "direct",
         _ if peer.is_online() && !peer.banned && !peer.refused => "relayed",
-        LinkWord::Connecting => "connecting",
-        LinkWord::Up | LinkWord::Down => "-",
+        LinkPhase::Connecting => "connecting",
+        LinkPhase::Up | LinkPhase::Down => "-",
     }
 }
 
@@ -50,12 +53,15 @@ pub fn reach(status: &Status) -> String {
 /// What a transfer is doing.
 pub fn activity(transfer: &Transfer) -> &'static str {
     match transfer.phase {
-        Phase::Waiting => "queued",
-        Phase::Hashing => "reading",
-        Phase::Seeking => "searching",
-        Phase::Fetching => "downloading",
-        Phase::Full => "disk full",
-        Phase::Done if transfer.kind == Kind::Share => "shared",
-        Phase::Finishing | Phase::Done | Phase::Stopped | Phase::Failed => transfer.phase.as_str(),
+        TransferPhase::Waiting => "queued",
+        TransferPhase::Hashing => "reading",
+        TransferPhase::Seeking => "searching",
+        TransferPhase::Fetching => "downloading",
+        TransferPhase::Full => "disk full",
+        TransferPhase::Done if transfer.kind == Kind::Share => "shared",
+        TransferPhase::Finishing
+        | TransferPhase::Done
+        | TransferPhase::Stopped
+        | TransferPhase::Failed => variant_name(transfer.phase),
     }
 }

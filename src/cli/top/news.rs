@@ -90,7 +90,7 @@ mod tests {
             EventMeaning::News(News::Log(LogLine { number: 7, at_ms: 9, level, target, text }))
         };
         for level in [Level::Error, Level::Warn, Level::Info, Level::Debug, Level::Trace] {
-            assert_eq!(said("log", &line(level.as_str())), read(level));
+            assert_eq!(said("log", &line(kith_base::text::variant_name(level))), read(level));
         }
         assert_eq!(said("log", &line("fatal")), read(Level::Trace));
     }

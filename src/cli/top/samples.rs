@@ -1,9 +1,10 @@
 //! Sample data: alice is observed, bob is linked, dave has failed.
 
-use kith_actors::messages::{LinkPhase, PeerRow};
+use kith_actors::messages::PeerRow;
 use kith_api::samples::{self, fetching, id, linked, shared, view};
 use kith_api::shapes::{Conversation, Letter, Letters, Level, LogLine, Peers, Status, Transfer};
 use kith_mail::rows::LetterState;
+use kith_mesh::peers::LinkPhase;
 use kith_mesh::record::Direction;
 
 use super::model::{Model, SAMPLES_MAX};

@@ -8,6 +8,7 @@ pub mod amount;
 pub mod program;
 pub mod typed;
 
+use serde::Serialize;
 use unicode_width::UnicodeWidthChar;
 
 /// Maximum width of one escaped label, in columns.
@@ -22,6 +23,11 @@ pub const UNITS: [(u64, &str); 4] =
 
 /// Maximum number of items that a sentence names.
 pub const ITEMS_NAMED: usize = 3;
+
+/// The name that an enum's variant has in JSON, which tables and settings use, too.
+pub fn variant_name(variant: impl Serialize) -> &'static str {
+    serde_variant::to_variant_name(&variant).expect("it is an enum")
+}
 
 /// A number with its noun: `1 file`, `2 files`.
 pub fn quantity(count: u64, noun: &str) -> String {

@@ -3,6 +3,7 @@
 use kith_mesh::NodeId;
 use kith_mesh::access::FolderRole;
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::copies::{Observation, Unpublished};
 use super::entry::Kind;
@@ -145,34 +146,44 @@ pub enum StopReason {
     Disk(String),
 }
 
-/// Why missing or older files are not evidence of a deliberate change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+/// Why local changes are held.
+// In each case, missing or older files are not evidence of a deliberate change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = HoldCause)]
 pub enum HoldReason {
     /// The directory is not the one that was indexed: it is a copy, possibly unfinished, or another disk.
     Replaced,
     /// The folder is older than its index: it was restored from a backup or a snapshot.
     Restored,
-    /// The file system that was mounted here is gone.
+    /// The file system that was mounted there is gone.
     Unmounted,
     /// A mass change waits for confirmation, because the folder has `confirm_deletes` set.
     MassChange,
-    /// The content of this file has changed while its metadata has not.
+    /// The content of a file has changed although its size and times have not.
     Damaged,
 }
 
 /// Local changes below a directory are held.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = FolderHold)]
 pub struct HeldDirectory {
-    /// The directory, or the damaged file; empty for the whole folder.
+    /// The directory in the folder, or the damaged file; empty for the whole folder.
     pub path: String,
+    /// The reason.
     pub reason: HoldReason,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// What happened at a path.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = PathAction)]
 pub enum Action {
+    /// It was created.
     Added,
     /// Its content, date or executable bit changed.
     Modified,
+    /// It was deleted.
     Deleted,
 }
 
@@ -228,7 +239,10 @@ pub struct AfterRemoval {
     pub paths: Vec<(String, Action)>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// Why a folder is polled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = PollingReason)]
 pub enum Polling {
     /// Files have hard links, and changes through another name cause no notification.
     HardLinks,
@@ -238,26 +252,31 @@ pub enum Polling {
     WatchLimit,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// Disk use of a folder's history. It is not measured while the folder is paused.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = FolderHistory)]
 pub struct HistoryUsage {
     /// Number of stored versions.
     pub versions: u64,
+    /// Their size in bytes.
     pub bytes: u64,
-    /// The size cap in force.
+    /// The size cap in bytes; 0 if it is automatic and the disk was not measured.
     pub max_bytes: u64,
-    /// Whether protected versions keep the disk below its free-space reserve, or leave no room for an incoming file.
-    /// `folder purge` removes them.
+    /// Whether protected versions fill the disk. `POST folders/purge` removes them.
     pub fills_disk: bool,
 }
 
 /// Whether a member is syncing.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = MemberPresence)]
 pub enum Presence {
     /// It is not reachable, or does not answer for this folder.
     #[default]
     Offline,
-    /// It is syncing: it is linked, or it is reachable and a link is opened for each change.
+    /// It is syncing: it is connected, or it is reachable and a connection is opened for each change.
     Online,
+    /// Its user has paused the folder.
     Paused,
     /// The folder has stopped there, for example because its disk is not mounted.
     Stopped,

@@ -1,12 +1,16 @@
 //! The table of all kinds of problems. A new row appears in every output.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// How long a device gets to reconnect and scan after a start or sleep, in seconds.
 pub(super) const SETTLE_S: u64 = 45;
 
-/// How grave a problem is, the gravest first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// How grave a problem is. A note is no problem.
+// The gravest is first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+#[schema(as = ProblemSeverity)]
 pub enum Severity {
     /// Data is at risk, or is not stored.
     Critical,
@@ -16,14 +20,17 @@ pub enum Severity {
     Note,
 }
 
-/// Where the user finds more about a problem.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The view of the web UI that helps with a problem.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+#[schema(as = ProblemArea)]
 pub enum Area {
     Folders,
     Devices,
     Messages,
     Ports,
     Settings,
+    #[serde(other)]
     Log,
 }
 

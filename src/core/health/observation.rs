@@ -7,6 +7,8 @@ use kith_base::text::quantity;
 use kith_folders::FolderId;
 use kith_mesh::NodeId;
 use kith_mesh::view::{NodeView, View};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::clocks::blame;
 use super::kind::Reach;
@@ -48,11 +50,14 @@ pub(super) enum Unchecked {
     Key(Key),
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The health of a device. One that is offline, older or silent is never `ok`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+#[schema(as = HealthVerdict)]
 pub enum Verdict {
     /// It is online, and says that nothing is wrong.
     Ok,
-    /// It has a problem.
+    /// It has a problem, which may be muted.
     Degraded,
     /// Neither is known.
     Unknown,

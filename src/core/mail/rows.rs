@@ -5,15 +5,20 @@ use std::sync::Arc;
 
 use kith_mesh::NodeId;
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::LetterId;
 
 /// Maximum length of a reason saved with a letter, bytes; longer reasons are cut.
 pub const WHY_BYTES_MAX: usize = 256;
 
-/// The state of a letter sent from here. A letter moves to a state further down this list, except that a late
-/// receipt makes an expired or failed letter a delivered or read one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+/// The state of a message.
+// A letter moves to a state further down this list, except that a late receipt makes an expired or
+// failed letter a delivered or read one.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema,
+)]
+#[serde(rename_all = "lowercase")]
 pub enum LetterState {
     /// The letter is on our disk and has not been sent.
     Queued,
@@ -25,26 +30,13 @@ pub enum LetterState {
     Delivered,
     /// The reader has signed that a person was shown the letter.
     Read,
-    /// The letter's lifetime ended without a receipt.
+    /// Its lifetime has ended without a receipt. A late receipt still makes it `delivered` or `read`.
     Expired,
     /// The letter is not tried again. The reason is saved with it.
     Failed,
 }
 
 impl LetterState {
-    /// The state's name in tables and JSON.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            LetterState::Queued => "queued",
-            LetterState::Sent => "sent",
-            LetterState::Stored => "stored",
-            LetterState::Delivered => "delivered",
-            LetterState::Read => "read",
-            LetterState::Expired => "expired",
-            LetterState::Failed => "failed",
-        }
-    }
-
     /// Whether the letter is finished: it was delivered, has expired or has failed.
     pub fn is_over(self) -> bool {
         self >= LetterState::Delivered

@@ -9,6 +9,8 @@ use kith_base::text::{escape, first_few};
 use kith_base::wire::bounded::Text;
 use kith_mesh::NodeId;
 use kith_mesh::access::Access;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::invitation::Issued;
 use super::list::MemberList;
@@ -18,11 +20,16 @@ use super::{ListId, Members};
 /// Maximum number of other lists that are reported.
 const OFFERED_MAX: usize = 4;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// What a node is to the list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+#[schema(as = MemberRole)]
 pub enum ListRole {
     /// It may invite, rename and remove members.
     Admin,
+    /// It belongs to the network.
     Member,
+    /// It has been removed.
     Removed,
 }
 

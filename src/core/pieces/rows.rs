@@ -1,12 +1,18 @@
 //! Files and transfers as people see them.
 
 use kith_mesh::NodeId;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::FileId;
 use super::event::TransferId;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The phase of a transfer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+#[schema(as = Phase)]
 pub enum TransferPhase {
+    /// Waits for its turn.
     Waiting,
     /// Reads a file on disk, to hash or copy it.
     Hashing,
@@ -22,6 +28,7 @@ pub enum TransferPhase {
     Done,
     /// A person has stopped the transfer. Stored pieces stay on disk.
     Stopped,
+    /// Cannot go on.
     Failed,
 }
 

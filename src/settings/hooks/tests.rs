@@ -7,6 +7,8 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::{Sources, choose, diff, load};
+use kith_base::text::variant_name;
+use strum::VariantArray;
 
 const HOOK: &str = "[[hooks]]\nevent = 'node-down'\ncommand = 'notify hunter2'\n";
 const QUERY: &str = "[[hooks]]\nevent = 'query'\nname = 'load'\nallow = '*'\ncommand = 'hunter2'\n";
@@ -133,9 +135,8 @@ fn hooks_in_a_file_that_others_can_write_are_disabled() {
 
 #[test]
 fn names_of_events_are_the_same_in_json() {
-    for kind in EventKind::ALL {
-        assert_eq!(serde_json::json!(kind), kind.as_str());
-        assert_eq!(EventKind::named(kind.as_str()), Some(kind));
+    for &kind in EventKind::VARIANTS {
+        assert_eq!(EventKind::named(variant_name(kind)), Some(kind));
     }
 }
 

@@ -6,6 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use crate::paths::path_text;
 use kith_folders::event::RowUpdate;
 use kith_folders::filter::TEMPORARY_PREFIX;
 use kith_folders::git::GitFile;
@@ -44,6 +45,7 @@ pub struct Conflict {
     /// The file at that path.
     pub current: Option<FoundFile>,
     pub copy: FoundFile,
+    pub copy_path: PathBuf,
     /// The conflict copy as the index knows it.
     pub lost: Seen,
     /// The texts of the current file and of the copy.
@@ -145,6 +147,7 @@ impl FolderStore {
             path: site.path(&pair.path),
             current: pair.current.as_ref().map(|side| pair.describe(side)),
             copy: pair.describe(&pair.copy),
+            copy_path: site.path(&pair.copy.path),
             state: pair.state(),
             lost: pair.lost,
             texts,
@@ -245,7 +248,7 @@ impl<'a> Pair<'a> {
 
     fn describe(&self, side: &Side) -> FoundFile {
         FoundFile {
-            path: self.site.path(&side.path),
+            path: path_text(&self.site.path(&side.path)),
             bytes: side.meta.bytes,
             modified_ms: u64::try_from(side.meta.modified_ns() / 1_000_000).unwrap_or(0),
             by: side.published().map(|row| row.entry.by.to_string()).unwrap_or_default(),

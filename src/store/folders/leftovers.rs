@@ -3,54 +3,62 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::ControlFlow;
-use std::path::PathBuf;
 
 use kith_folders::index::Row;
 use kith_folders::{FolderId, is_conflict, winner_of};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::FolderStore;
 use super::history::History;
 use super::site::Site;
 use super::sources::open_live;
+use crate::paths::path_text;
 
 const LISTED_MAX: usize = Leftovers::LISTED_MAX;
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A file on this machine.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FoundFile {
-    pub path: PathBuf,
+    /// Its path.
+    pub path: String,
+    /// Its length in bytes.
     pub bytes: u64,
+    /// When it was last modified, Unix milliseconds.
     pub modified_ms: u64,
     /// The name of the node that wrote it; empty if unknown.
     pub by: String,
 }
 
-/// A version that lost a conflict.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A version that lost a conflict, and the version that won.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LostVersion {
-    /// The version.
+    /// The version that lost. It is kept as a file beside the winner.
     pub lost: FoundFile,
-    /// The version that stayed at the path, if it is still there.
+    /// The version that won, if it is still there.
     pub stayed: Option<FoundFile>,
 }
 
-/// The newest version of a file in the trash.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A file in the trash of a folder.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TrashedFile {
-    /// The path that the file had. The file can be restored to this path.
-    pub path: PathBuf,
+    /// The path that it had. `POST folders/restore` with this path restores it.
+    pub path: String,
+    /// Its length in bytes.
     pub bytes: u64,
-    /// When the file was replaced or deleted, Unix milliseconds.
+    /// When it was replaced or deleted, Unix milliseconds.
     pub replaced_ms: u64,
 }
 
-/// What a folder keeps beside its files.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// Response to `GET folders/leftovers`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Leftovers {
-    /// Versions that lost a conflict, by path.
+    /// Versions that lost a conflict, sorted by path.
     pub conflicts: Vec<LostVersion>,
-    /// Files in the trash, the newest first.
+    /// The trash: files that other nodes have replaced or deleted, the latest first. If the trash has several versions
+    /// of a file, only the newest is listed.
     pub trash: Vec<TrashedFile>,
-    /// Whether there are more files than are listed.
+    /// Whether there are more files than are listed. At most 1,000 conflicts and 1,000 files of the trash are listed.
     pub more: bool,
 }
 
@@ -64,7 +72,7 @@ impl FoundFile {
         let seen = row.seen();
         let by = if row.local_change.is_some() { String::new() } else { row.entry.by.to_string() };
         let modified_ms = u64::try_from(seen.modified_ns / 1_000_000).unwrap_or(0);
-        FoundFile { path: site.path(path), bytes: seen.kind.bytes(), modified_ms, by }
+        FoundFile { path: path_text(&site.path(path)), bytes: seen.kind.bytes(), modified_ms, by }
     }
 }
 
@@ -114,7 +122,7 @@ fn trash(site: &Site) -> io::Result<Vec<TrashedFile>> {
     let mut files: Vec<TrashedFile> = Vec::new();
     let visited = site.tables().visit_records(&site.id, "", ("", 0), |path, row| {
         if let Some(stored) = row.stored {
-            let path = site.path(path);
+            let path = path_text(&site.path(path));
             // The records of a path come one after the other, the newest last.
             if files.pop_if(|last| last.path == path).is_none() && files.len() > 2 * LISTED_MAX {
                 files.sort_by_key(newest_first);

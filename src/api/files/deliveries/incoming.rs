@@ -6,7 +6,8 @@ use kith_actors::messages::{DeliveryFilter, LettersWanted};
 use kith_mail::order::in_written_order;
 use kith_mesh::NodeId;
 use kith_pieces::deliveries::{
-    DeliveryObstacle, DeliveryOutcome, DeliveryRecord, DeliveryRow, HoldingState, LISTED_MS,
+    DeliveryObstacle, DeliveryOutcome, DeliveryRecord, DeliveryRow, DeliveryState, HoldingState,
+    LISTED_MS,
 };
 use kith_pieces::rows::Bottleneck;
 use kith_pieces::ticket::Ticket;
@@ -18,7 +19,7 @@ use crate::common::answers::ask;
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::messages::letters::done;
-use crate::shapes::{Delivery, DeliveryState, HexFile, HexId, HexLetter};
+use crate::shapes::{Delivery, HexFile, HexId, HexLetter};
 
 pub(super) async fn list(
     context: &ApiContext,

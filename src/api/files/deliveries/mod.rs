@@ -17,6 +17,7 @@ use kith_mesh::NodeId;
 use kith_mesh::access::Access;
 use kith_mesh::view::View;
 use kith_pieces::deliveries::{DeliveryRow, SentBy};
+use kith_store::paths::path_text;
 use serde::Deserialize;
 use tokio::time::timeout;
 
@@ -27,7 +28,7 @@ use super::pieces::{check_wait, download, parse_ticket};
 use crate::common::answers::{Answer, answer, ask};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
-use crate::common::local_path::{absolute, portable};
+use crate::common::local_path::absolute;
 use crate::members;
 use crate::messages::correspondents;
 use crate::operation::operations;
@@ -102,7 +103,7 @@ async fn list(context: &ApiContext, which: DeliveryFilter) -> Result<Deliveries,
         DeliveryFilter { with: None, message: Some(_) } => Vec::new(),
         _ => incoming::list(context, which, &report.rows).await?,
     };
-    Ok(Deliveries { sent, incoming, download_dir: report.download_dir.as_deref().map(portable) })
+    Ok(Deliveries { sent, incoming, download_dir: report.download_dir.as_deref().map(path_text) })
 }
 
 /// What is known about the other ends of some deliveries.

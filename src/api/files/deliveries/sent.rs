@@ -8,7 +8,9 @@ use kith_mail::LetterId;
 use kith_mail::rows::{LetterState, OutLetter};
 use kith_mesh::record::LIST_TAG;
 use kith_pieces::FileId;
-use kith_pieces::deliveries::{DeliveryDirection, DeliveryOutcome, DeliveryRow, HoldingState};
+use kith_pieces::deliveries::{
+    DeliveryDirection, DeliveryOutcome, DeliveryRow, DeliveryState, HoldingState,
+};
 use kith_pieces::ticket::Ticket;
 
 use super::{OtherEnd, OtherEnds, holding};
@@ -16,7 +18,7 @@ use crate::common::answers::ask;
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::messages::letters::done;
-use crate::shapes::{Delivery, DeliveryState, HexFile, HexId, HexLetter};
+use crate::shapes::{Delivery, HexFile, HexId, HexLetter};
 
 /// Maximum number of received and failed files in `GET transfers`.
 const RECENT_MAX: usize = 64;

@@ -1,6 +1,6 @@
 //! Checks of the synced folders.
 
-use kith_api::folders::{PollingReason, quantity};
+use kith_api::folders::{Polling, quantity};
 
 use super::super::Check;
 use super::super::facts::{DaemonAnswer, Facts};
@@ -19,7 +19,7 @@ pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
         let count = quantity(folders.len() as u64, "synced folder");
         out.push(ok("folders", format!("{count}, no problems")));
     }
-    let polled = folders.iter().filter(|folder| folder.polling == Some(PollingReason::WatchLimit));
+    let polled = folders.iter().filter(|folder| folder.polling == Some(Polling::WatchLimit));
     let polled: Vec<&str> = polled.map(|folder| folder.name.as_str()).collect();
     if !polled.is_empty() {
         out.push(warning(

@@ -2,7 +2,8 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use kith_api::shapes::{NatWord, PortProblem, Router};
+use kith_api::shapes::{PortProblem, Router};
+use kith_mesh::peers::Nat;
 use kith_settings::Switch;
 
 use super::super::facts::{
@@ -136,7 +137,7 @@ fn reach(facts: &Facts, out: &mut Vec<Check>) {
 /// Whether the router prevents direct links with nodes behind other routers.
 fn nat(facts: &Facts, out: &mut Vec<Check>) {
     if let DaemonAnswer::Answers(answers) = &facts.daemon
-        && answers.status.nat == NatWord::ChangesPorts
+        && answers.status.nat == Nat::ChangesPorts
     {
         let what =
             "the router uses symmetric NAT, so traffic to devices behind other NATs is relayed";
@@ -145,7 +146,7 @@ fn nat(facts: &Facts, out: &mut Vec<Check>) {
 }
 
 /// Whether nodes elsewhere can dial this node through the router, and what would help.
-fn router_port(router: &Router, nat: NatWord, port: u16) -> Check {
+fn router_port(router: &Router, nat: Nat, port: u16) -> Check {
     let addr = router.addr;
     if let Some(public) = router.public {
         let what =
@@ -155,7 +156,7 @@ fn router_port(router: &Router, nat: NatWord, port: u16) -> Check {
     let why = router.why.as_deref().unwrap_or("no reason given");
     let what =
         format!("not reachable from the internet: the router {addr} forwards no port ({why})");
-    if nat == NatWord::KeepsPorts {
+    if nat == Nat::KeepsPorts {
         return ok("reach", format!("{what}, but hole punching can work"));
     }
     let remedy = match router.problem {

@@ -1,8 +1,8 @@
 //! The daemon's list of problems, as checks.
 
-use kith_api::health::{Problem, ProblemSeverity};
+use kith_api::health::Problem;
 use kith_api::shapes::Status;
-use kith_health::Kind;
+use kith_health::{Kind, Severity};
 use kith_text::program::KITH;
 use kith_text::quantity;
 
@@ -31,7 +31,7 @@ pub(super) fn checks(status: &Status, out: &mut Vec<Check>) {
     };
     few(&found, Check::clone, more, out);
     let note = |one: &&Problem| {
-        let word = if one.severity == ProblemSeverity::Note { "note" } else { "muted" };
+        let word = if one.severity == Severity::Note { "note" } else { "muted" };
         ok("health", format!("{word}: {}", check(one, status).what))
     };
     few(&notes, note, |more| ok("health", format!("{more} more notes")), out);

@@ -1,6 +1,6 @@
 //! A line for each synced folder.
 
-use kith_api::folders::{Folder, FolderState};
+use kith_api::folders::{Folder, FolderActivity};
 use kith_text::program::KITH;
 use ratatui::text::Line;
 
@@ -29,9 +29,9 @@ pub fn lines(folders: &[Folder], room: usize, columns: usize, theme: Theme) -> V
 fn rank(folder: &Folder) -> u8 {
     match folder.state {
         _ if folder.problem.is_some() || folder.problems().next().is_some() => 0,
-        FolderState::Missing | FolderState::Held => 0,
-        FolderState::Syncing | FolderState::Scanning | FolderState::Paused => 1,
+        FolderActivity::Missing | FolderActivity::Held => 0,
+        FolderActivity::Syncing | FolderActivity::Scanning | FolderActivity::Paused => 1,
         _ if !folder.notices.is_empty() => 1,
-        FolderState::Alone | FolderState::UpToDate => 2,
+        FolderActivity::Alone | FolderActivity::UpToDate => 2,
     }
 }

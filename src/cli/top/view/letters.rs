@@ -1,6 +1,8 @@
 //! The panel of sent letters, with the number of received ones.
 
-use kith_api::shapes::{Letter, LetterState};
+use kith_api::shapes::Letter;
+use kith_base::text::variant_name;
+use kith_mail::rows::LetterState;
 use kith_text::program::KITH;
 use ratatui::text::Line;
 use ratatui::widgets::Row;
@@ -18,7 +20,7 @@ const WRITTEN: usize = 7;
 pub fn draw(place: &mut PanelFrame, model: &Model, now_ms: u64) {
     let shows = |letter: &&Letter| {
         let (id, to) = (letter.id.0.to_string(), letter.to.0.to_string());
-        place.screen.shows([&id, &to, &letter.label, letter.state.as_str(), &letter.why])
+        place.screen.shows([&id, &to, &letter.label, variant_name(letter.state), &letter.why])
     };
     let fit: Vec<&Letter> = model.letters.iter().filter(shows).collect();
     let seen = place.window(fit.len());
@@ -83,7 +85,7 @@ impl Columns {
         Row::new([
             Line::raw(letter.id.0.short()),
             Line::raw(to),
-            Line::styled(letter.state.as_str(), style),
+            Line::styled(variant_name(letter.state), style),
             Line::raw(right(&letter.tries.to_string(), TRIES)),
             Line::raw(right(&ago(letter.created_ms, now_ms), WRITTEN)),
             Line::raw(or_dash(&letter.why, self.why)),

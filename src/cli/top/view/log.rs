@@ -1,6 +1,7 @@
 //! The panel with the daemon's log.
 
 use kith_api::shapes::{Level, LogLine};
+use kith_base::text::variant_name;
 use ratatui::text::{Line, Span};
 use ratatui::widgets::Paragraph;
 use unicode_width::UnicodeWidthStr;
@@ -45,7 +46,7 @@ pub fn draw(place: &mut PanelFrame, model: &Model) {
 }
 
 fn shows(place: &PanelFrame, line: &LogLine) -> bool {
-    place.screen.shows([line.level.as_str(), &line.target, &line.text])
+    place.screen.shows([variant_name(line.level), &line.target, &line.text])
 }
 
 /// A log line, wrapped to at most `most` rows.
@@ -65,7 +66,7 @@ fn rows(line: &LogLine, columns: usize, most: usize, theme: Theme) -> Vec<Line<'
         broken(&escaped(&line.text, room.saturating_mul(most)), room, most).into_iter();
     let mut rows = vec![Line::from(vec![
         Span::styled(time_of_day(line.at_ms), theme.quiet()),
-        Span::styled(format!(" {:LEVEL$} ", line.level.as_str()), style),
+        Span::styled(format!(" {:LEVEL$} ", variant_name(line.level)), style),
         Span::styled(target, theme.quiet()),
         Span::raw(format!(" {}", pieces.next().unwrap_or_default())),
     ])];

@@ -2,7 +2,8 @@
 
 use std::cmp::Reverse;
 
-use kith_api::shapes::{LinkWord, NodeState, Peer};
+use kith_api::shapes::{NodeState, Peer};
+use kith_mesh::peers::LinkPhase;
 use kith_text::program::KITH;
 use ratatui::text::{Line, Span};
 use ratatui::widgets::Row as TableRow;
@@ -61,7 +62,7 @@ fn order(rows: &mut [&PeerHistory], sort: Sort) {
         Sort::State => rows.sort_by_key(|row| trouble(row.peer.state)),
         Sort::Rtt => {
             rows.sort_by_key(|row| {
-                Reverse(row.peer.rtt_us.filter(|_| row.peer.link == LinkWord::Up))
+                Reverse(row.peer.rtt_us.filter(|_| row.peer.link == LinkPhase::Up))
             });
         }
         Sort::Since => rows.sort_by_key(|row| Reverse(row.peer.since_ms)),
@@ -141,7 +142,7 @@ impl Columns {
         let peer = &row.peer;
         let notes = notes(peer);
         let trend = match (self.behind, peer.link) {
-            (None, LinkWord::Connecting | LinkWord::Down) if !notes.is_empty() => {
+            (None, LinkPhase::Connecting | LinkPhase::Down) if !notes.is_empty() => {
                 Span::styled(foreign(&notes, self.trend), theme.warn())
             }
             _ => Span::styled(sparkline(&row.rtts, self.trend), theme.busy()),

@@ -1,4 +1,4 @@
-use kith_api::folders::{Folder, FolderMember, FolderState};
+use kith_api::folders::{Folder, FolderActivity, FolderMember};
 use kith_api::shapes::{Health, Level, LogLine};
 use proptest::prelude::*;
 use ratatui::Terminal;
@@ -106,9 +106,9 @@ fn folders_have_a_line_each_and_those_in_trouble_come_first() {
         ..Folder::default()
     };
     model.folders = vec![
-        folder("music", FolderState::UpToDate, None),
-        folder("notes", FolderState::Syncing, None),
-        folder("photos", FolderState::Missing, Some("its disk \x1b is not mounted")),
+        folder("music", FolderActivity::UpToDate, None),
+        folder("notes", FolderActivity::Syncing, None),
+        folder("photos", FolderActivity::Missing, Some("its disk \x1b is not mounted")),
     ];
     let seen = text((80, 60), &model, &mut Screen::default());
     let lines: Vec<&str> = seen.lines().filter(|line| line.contains("\"folder ")).collect();

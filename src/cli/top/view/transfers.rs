@@ -1,6 +1,7 @@
 //! The panel of shares and downloads.
 
-use kith_api::shapes::{Phase, Transfer};
+use kith_api::shapes::Transfer;
+use kith_pieces::rows::TransferPhase;
 use kith_text::program::KITH;
 use kith_text::size;
 use ratatui::text::{Line, Span};
@@ -79,9 +80,9 @@ impl Columns {
 
     fn row(&self, t: &Transfer, theme: Theme) -> Row<'static> {
         let style = match t.phase {
-            Phase::Done => theme.good(),
-            Phase::Failed | Phase::Full => theme.bad(),
-            Phase::Stopped => theme.quiet(),
+            TransferPhase::Done => theme.good(),
+            TransferPhase::Failed | TransferPhase::Full => theme.bad(),
+            TransferPhase::Stopped => theme.quiet(),
             _ => theme.busy(),
         };
         let rate = if moving_rate(t) > 0 { rate(moving_rate(t)) } else { "-".into() };

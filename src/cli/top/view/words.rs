@@ -2,7 +2,8 @@
 
 use std::collections::VecDeque;
 
-use kith_api::shapes::{LinkWord, NodeState};
+use kith_api::shapes::NodeState;
+use kith_mesh::peers::LinkPhase;
 use kith_text::{escape_to, tame};
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::Span;
@@ -67,11 +68,11 @@ impl Theme {
         }
     }
 
-    pub fn link(self, link: LinkWord) -> Style {
+    pub fn link(self, link: LinkPhase) -> Style {
         match link {
-            LinkWord::Up => self.good(),
-            LinkWord::Connecting => self.warn(),
-            LinkWord::Down => self.quiet(),
+            LinkPhase::Up => self.good(),
+            LinkPhase::Connecting => self.warn(),
+            LinkPhase::Down => self.quiet(),
         }
     }
 }

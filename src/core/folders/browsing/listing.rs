@@ -7,6 +7,7 @@ use kith_base::wire::bounded::{List, Text};
 use kith_mesh::NodeId;
 use kith_pieces::names::{NAME_BYTES_MAX, PATH_BYTES_MAX, check_path};
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::search::Search;
 use crate::entry::{Content, Kind};
@@ -18,8 +19,11 @@ const PAGE_BYTES: usize = 48 << 10;
 /// The most that an item takes besides its path.
 const ITEM_BYTES: usize = 72;
 
-/// The order of files. Directories come first, by name, because devices may differ in their sizes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// The order of the files in a listing.
+// Directories come first, by name, because devices may differ in their sizes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = Sort)]
 pub enum Order {
     /// By path, whatever the case.
     #[default]

@@ -1,6 +1,8 @@
 //! The one place that decides whether a copy is complete.
 
 use kith_mesh::NodeId;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::{Intake, Reason, Unpublished};
 use crate::status::{FolderRow, MemberStatus, Presence};
@@ -36,21 +38,26 @@ impl Completeness {
     }
 }
 
-/// The state of a folder on this device, in one word.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The state of a folder on this node. Whether other members are behind is in `members`. `alone` means that no
+/// member is connected, `missing` that it has stopped, and `held` that changes wait to be confirmed or reverted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = FolderState)]
 pub enum FolderActivity {
+    /// The user has paused the folder.
     Paused,
-    /// It has stopped.
+    /// The folder has stopped: `problem` says why.
     Missing,
-    /// Local changes wait for the user.
+    /// Local changes wait to be confirmed or reverted: see `holds`.
     Held,
-    /// Changes of others are not here yet, or may not be.
+    /// Some changes from other nodes are not here yet, or may not be: see `received`.
     Syncing,
-    /// Local changes are being read.
+    /// The daemon is scanning the directory, or files that have just changed.
+    #[default]
     Scanning,
     /// No member is connected.
     Alone,
-    /// It has all that it selects.
+    /// This node has all changes that it has heard of.
     UpToDate,
 }
 

@@ -6,6 +6,7 @@ use std::fmt;
 use kith_base::text::{ITEMS_NAMED, quantity};
 use kith_mesh::NodeId;
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use super::code::RecoveryCode;
 use super::keys::PublicKey;
@@ -127,22 +128,24 @@ pub enum ReplicaCommand {
     },
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+/// What a verification has found.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = ReplicaVerified)]
 pub struct VerifyReport {
-    /// Number of current files that have content.
+    /// Number of current files that are not empty.
     pub files: u64,
     /// Their size.
     pub bytes: u64,
-    /// How many of those bytes were fetched and decrypted.
+    /// How many of those bytes were decrypted.
     pub decrypted: u64,
-    /// Whether records were damaged or missing, and the log was written again.
+    /// Whether the list of files was damaged, and written again.
     pub log_repaired: bool,
     /// Number of damaged files that were uploaded again.
     pub repaired: u64,
     /// Number of damaged files whose version this node could not upload.
     pub lost: u64,
-    /// The first of them.
+    /// The first 100 of them. Untrusted text until it is escaped.
     pub lost_paths: Vec<String>,
-    /// Number of records and objects that the replica still lacks. Unless files are lost, they belong to old versions.
+    /// Number of records and objects that are still missing. Unless files are lost, they belong to old versions.
     pub missing: u64,
 }

@@ -3,21 +3,27 @@
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
 use crate::NodeId;
 use crate::neighbor_selection::prefix;
 
 /// Maximum number of sightings kept, one for each neighbor.
 const SIGHTINGS_MAX: usize = 64;
 
-/// What a router does to the connections between this node and other networks, as far as is known.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// Whether a router changes the ports of a node's connections, according to the node's neighbors.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schema(as = NatWord)]
 pub enum Nat {
     /// No neighbor in another network has said at which address it sees this node.
     #[default]
     Unknown,
     /// No router changes the addresses of connections.
     None,
-    /// The router changes addresses but keeps ports, as most home routers do.
+    /// The router keeps the ports of connections. Two nodes behind such routers can link by dialling each other at the
+    /// same moment.
     KeepsPorts,
     /// The router gives each connection a new port, which nobody knows in advance. So dialling from both ends at once
     /// does not get through such a router.

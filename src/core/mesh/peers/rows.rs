@@ -2,6 +2,9 @@
 
 use std::net::SocketAddr;
 
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
 use super::known_peers::{EstablishedLink, KnownPeer, LinkState};
 use super::reasons::explain;
 use super::{CloseReason, ConnectionEnd, Nat, Peers};
@@ -31,11 +34,16 @@ pub enum PeerProblem {
     Overloaded,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The state of a link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+#[schema(as = LinkWord)]
 pub enum LinkPhase {
+    /// The link is up.
     Up,
     /// The peer is being dialled, or the handshake is under way.
     Connecting,
+    /// There is no link.
     Down,
 }
 

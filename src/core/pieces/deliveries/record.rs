@@ -2,6 +2,7 @@
 
 use kith_mesh::NodeId;
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 use crate::FileId;
 
@@ -147,15 +148,25 @@ impl DeliveryRecord {
     }
 }
 
-/// The state of a delivery, as users see it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The state of a file that was sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
 pub enum DeliveryState {
-    /// The file is not being downloaded.
+    /// The recipient does not have it, and is not downloading it.
     Waiting,
+    /// The recipient is downloading it.
     Transferring,
+    /// The recipient has verified it and put it in its place. This is final.
     Received,
-    /// The record has an obstacle or an outcome that says why.
+    /// It cannot be received; `why` has the reason. It waits again if the reason passes.
     Failed,
+}
+
+impl DeliveryState {
+    /// Whether the file is received or has failed.
+    pub fn is_over(self) -> bool {
+        matches!(self, DeliveryState::Received | DeliveryState::Failed)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

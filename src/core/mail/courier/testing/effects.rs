@@ -104,7 +104,7 @@ impl World {
             }
             Effect::Received { id, from } => self.law_came(n, from, id),
             Effect::StateChanged { id, to, state, why } => {
-                self.log(|| format!("n{n}: {id:?} is {} {why}", state.as_str()));
+                self.log(|| format!("n{n}: {id:?} is {state:?} {why}"));
                 self.law_turned(n, id, to, state);
                 self.nodes[n].turned.insert(id, state);
             }

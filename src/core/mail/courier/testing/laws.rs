@@ -167,7 +167,7 @@ impl World {
                 continue;
             }
             if !self.has(*from, to, *letter) {
-                let state = state.map(LetterState::as_str);
+                let state = state.map(kith_base::text::variant_name);
                 return Err(format!("{letter:?} of n{from} ({state:?}) is not with its reader"));
             }
             // A letter has no state if it is not on its sender's disk any more.

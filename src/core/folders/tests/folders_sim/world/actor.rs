@@ -396,7 +396,8 @@ impl World {
             }
             Effect::Apply(apply) => self.apply(i, *apply, fails),
             Effect::Read { peer, request, parts, offset, bytes, .. } => {
-                let total = parts.iter().map(|(file, part)| file.content.part_bytes(*part)).sum();
+                let total: u32 =
+                    parts.iter().map(|(file, part)| file.content.part_bytes(*part)).sum();
                 if fails || !parts.iter().all(|(file, _)| store.can_read(file)) {
                     let why = if fails { Reject::Disk } else { Reject::Changed };
                     Event::ReadFailed { peer, request, why }
