@@ -26,14 +26,11 @@ use super::forwarder::{self, Forwarder, ForwarderDriver};
 use super::lifeline::Lifeline;
 use super::mesh::{Mesh, MeshConfig, MeshOutputs};
 use super::messages::{
-    Arrived, AskRouter, ChangeSetting, ChangeTags, Child, Close, Closed, ConfigWanted, Configure,
-    Exited, Goodbye, Open, PendingRestartWanted, RefreshRouterPort, Reload, SettingsWanted,
-    Shutdown, Stop, Tell,
+    Arrived, AskRouter, Child, Close, Closed, Configure, Exited, Goodbye, Open, Stop, Tell,
 };
 use super::peer_registry::PeerRegistry;
 use super::policy;
 use super::send::{reserve, send_unbounded, to};
-use super::services::Services;
 use super::topology::Topology;
 use super::worker::Workers;
 use crate::hooks::Dispatcher;
@@ -55,19 +52,8 @@ pub struct SupervisorPorts {
     pub close: actix::Recipient<Close>,
     /// Asks the router to forward our port.
     pub ask_router: actix::Recipient<AskRouter>,
-    /// Asks the router to forward our port, and returns its answer.
-    pub refresh_router_port: actix::Recipient<RefreshRouterPort>,
-    /// Lists the settings in force.
-    pub config: actix::Recipient<ConfigWanted>,
-    pub pending_restart: actix::Recipient<PendingRestartWanted>,
-    pub reload: actix::Recipient<Reload>,
-    /// Lists the settings with their explanations.
-    pub settings: actix::Recipient<SettingsWanted>,
-    pub change_setting: actix::Recipient<ChangeSetting>,
-    pub change_tags: actix::Recipient<ChangeTags>,
     /// Receives the events that hooks run on.
     pub hooks: Dispatcher,
-    pub shutdown: actix::Recipient<Shutdown>,
 }
 
 /// The actors of one generation. [`Generation::stop`] ends them.
@@ -289,85 +275,6 @@ impl Generation {
     /// The recipient of events from Discovery and the PortMapper.
     pub fn sightings(&self) -> actix::Recipient<Tell<Peers>> {
         self.mesh.cores.peers.clone()
-    }
-
-    /// The recipients of requests from the API.
-    pub fn services(&self, supervisor: &SupervisorPorts) -> Services {
-        Services {
-            peers: to(&self.mesh.registry),
-            status: to(&self.mesh.registry),
-            why: to(&self.mesh.registry),
-            pins: to(&self.mesh.registry),
-            connect: to(&self.mesh.registry),
-            decide: to(&self.mesh.registry),
-            unpin_label: to(&self.mesh.registry),
-            members: to(&self.mesh.members),
-            change_members: to(&self.mesh.members),
-            probe: to(&self.mesh.heartbeat),
-            trace: to(&self.mesh.topology),
-            shout: to(&self.mesh.topology),
-            topology: to(&self.mesh.topology),
-            query: to(&self.mesh.topology),
-            share: to(&self.exchange),
-            get_file: to(&self.exchange),
-            stop_transfer: to(&self.exchange),
-            clear_transfers: to(&self.exchange),
-            forget: to(&self.exchange),
-            files_sent: to(&self.exchange),
-            decline_files: to(&self.exchange),
-            inbox_read: to(&self.exchange),
-            deliveries: to(&self.exchange),
-            push: to(&self.courier),
-            letters: to(&self.courier),
-            letter: to(&self.courier),
-            conversation: to(&self.courier),
-            find_letters: to(&self.courier),
-            delete_letters: to(&self.courier),
-            pull: to(&self.courier),
-            acknowledge: to(&self.courier),
-            relays: to(&self.courier),
-            figures: to(&self.courier),
-            open_port: to(&self.forwarder),
-            open_forward: to(&self.forwarder),
-            close_forward: to(&self.forwarder),
-            add_offer: to(&self.forwarder),
-            stop_offer: to(&self.forwarder),
-            forwards: to(&self.forwarder),
-            web_ui: to(&self.forwarder),
-            add_folder: to(&self.folders),
-            leave_folder: to(&self.folders),
-            plan_sharing: to(&self.folders),
-            change_sharing: to(&self.folders),
-            folder_offers: to(&self.folders),
-            accept_folder: to(&self.folders),
-            restore_file: to(&self.folders),
-            conflict: to(&self.folders),
-            resolve_conflict: to(&self.folders),
-            folders: to(&self.folders),
-            leftovers: to(&self.folders),
-            flush_folders: to(&self.folders),
-            control_folder: to(&self.folders),
-            folder_versions: to(&self.folders),
-            folder_log: to(&self.folders),
-            list_folder: to(&self.folders),
-            find_path: to(&self.folders),
-            read_part: to(&self.folders),
-            free_path: to(&self.folders),
-            select_paths: to(&self.folders),
-            explain_path: to(&self.folders),
-            control_replica: to(&self.folders),
-            hosted: to(&self.folders),
-            change_hosting: to(&self.folders),
-            config: supervisor.config.clone(),
-            pending_restart: supervisor.pending_restart.clone(),
-            reload: supervisor.reload.clone(),
-            settings: supervisor.settings.clone(),
-            change_setting: supervisor.change_setting.clone(),
-            change_tags: supervisor.change_tags.clone(),
-            refresh_router_port: supervisor.refresh_router_port.clone(),
-            hooks: supervisor.hooks.clone(),
-            shutdown: supervisor.shutdown.clone(),
-        }
     }
 
     /// Puts new settings in force. Links that are up already keep their old limits.

@@ -45,6 +45,7 @@ use super::messages::{Child, Close, Closed, Exited, FlushFolders, Hangup, Open, 
 use super::port_mapper::PortMapper;
 use super::presence;
 use super::send::{send_unbounded, to};
+use super::services::{Recipients, Services};
 use super::signals::signals;
 use crate::hooks::{Dispatcher, Gate};
 
@@ -174,15 +175,7 @@ impl Supervisor {
             open: to(&me),
             close: to(&me),
             ask_router: to(&me),
-            refresh_router_port: to(&me),
-            config: to(&me),
-            settings: to(&me),
-            change_setting: to(&me),
-            change_tags: to(&me),
-            pending_restart: to(&me),
-            reload: to(&me),
             hooks: self.hooks.clone(),
-            shutdown: to(&me),
         }
     }
 
@@ -221,8 +214,19 @@ impl Supervisor {
     fn start_control(&mut self, ctx: &mut Context<Self>) {
         let Some(actors) = &self.actors else { return };
         let exited = to(&ctx.address());
+        let recipients = Recipients::new(
+            &actors.mesh.registry,
+            &actors.mesh.members,
+            &actors.mesh.heartbeat,
+            &actors.mesh.topology,
+            &actors.exchange,
+            &actors.courier,
+            &actors.forwarder,
+            &actors.folders,
+            &ctx.address(),
+        );
         let parts = ControlParts {
-            services: actors.services(&self.ports(ctx)),
+            services: Services { recipients, hooks: self.hooks.clone() },
             view: self.boot.view.subscribe(),
             pieces: self.boot.pieces.subscribe(),
             mail: self.boot.mail.subscribe(),

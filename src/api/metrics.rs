@@ -29,7 +29,6 @@ use self::sheet::MetricSheet;
 use super::folders::Folder;
 use super::folders::hosting::{HostedReplica, hosted};
 use super::operation::operations;
-use crate::common::answers::ask;
 use crate::common::context::ApiContext;
 use crate::health::{NetworkHealth, assess};
 
@@ -54,14 +53,13 @@ struct Scrape {
 
 impl Scrape {
     async fn of(context: &ApiContext) -> Scrape {
-        let services = &context.services;
         let (assessment, peers, figures, settings, hosted, forwards) = tokio::join!(
             assess(context),
-            ask("registry", &services.peers, PeersWanted),
-            ask("courier", &services.figures, FiguresWanted),
-            ask("supervisor", &services.config, ConfigWanted),
+            context.ask(PeersWanted),
+            context.ask(FiguresWanted),
+            context.ask(ConfigWanted),
             hosted(context),
-            ask("forwarder", &services.forwards, ForwardsWanted),
+            context.ask(ForwardsWanted),
         );
         let assessment = assessment.ok();
         Scrape {

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::operation::operations;
 use super::requests::Stopping;
 use super::settings::catalog;
-use crate::common::answers::{Answer, answer, ask};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 
@@ -58,7 +58,7 @@ pub struct PendingSetting {
 }
 
 async fn pending_restart(context: web::Data<ApiContext>) -> Answer<PendingRestart> {
-    let keys = ask("supervisor", &context.services.pending_restart, PendingRestartWanted).await?;
+    let keys = context.ask(PendingRestartWanted).await?;
     let keys = keys.map_err(|why| Failure::refused("cannot read the settings", why))?;
     let settings = keys
         .into_iter()
@@ -77,6 +77,6 @@ async fn restart(context: web::Data<ApiContext>) -> Answer<Stopping> {
         Failure::refused("kith keeps running, because it could not start again", why)
     })?;
     let message = Shutdown { why: "a restart", leave: false, restart: true };
-    ask("supervisor", &context.services.shutdown, message).await?;
+    context.ask(message).await?;
     answer(Stopping { stopping: true })
 }

@@ -7,7 +7,7 @@ use kith_actors::messages::{ChangeSetting, Reloaded, SettingsWanted};
 use serde::{Deserialize, Serialize};
 
 use super::operation::operations;
-use crate::common::answers::{Answer, answer, ask};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 
@@ -96,7 +96,7 @@ pub struct AskSetting {
 }
 
 async fn settings(context: web::Data<ApiContext>) -> Answer<Settings> {
-    let rows = ask("supervisor", &context.services.settings, SettingsWanted).await?;
+    let rows = context.ask(SettingsWanted).await?;
     let rows = rows.map_err(|why| Failure::refused("cannot read the settings", why))?;
     answer(Settings { settings: rows.into_iter().map(explained).collect() })
 }
@@ -129,6 +129,6 @@ async fn change_setting(
     let AskSetting { key, value } = body.into_inner();
     let what = format!("{key} was not changed");
     let message = ChangeSetting { key, value };
-    let changed = ask("supervisor", &context.services.change_setting, message).await?;
+    let changed = context.ask(message).await?;
     answer(changed.map_err(|why| Failure::refused(&what, why))?.into())
 }

@@ -136,6 +136,7 @@ pub struct ShoutReport {
     pub confirmed: bool,
 }
 
+/// To the Topology: start a query.
 #[derive(Message)]
 #[rtype(result = "()")]
 pub struct StartQuery {

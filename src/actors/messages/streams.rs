@@ -94,6 +94,7 @@ pub struct AddOffer(pub PortOffer);
 #[rtype(result = "Result<(), Refused>")]
 pub struct StopOffer(pub u16);
 
+/// To the Forwarder: list the forwarded and the offered ports.
 #[derive(Message)]
 #[rtype(result = "ForwardsReport")]
 pub struct ForwardsWanted;

@@ -3,8 +3,9 @@
 use std::any::Any;
 use std::io;
 
-use actix::{Message, Recipient};
+use actix::dev::RecipientRequest;
 use actix_web::web;
+use kith_actors::services::Request;
 use serde::Serialize;
 
 use super::context::ApiContext;
@@ -30,33 +31,24 @@ pub(crate) async fn on_disk<T: Send + 'static>(
     *answer.downcast().expect("the answer of this call")
 }
 
-/// Sends a message to an actor, and waits for the answer. `service` is the name of the actor in errors.
-pub(crate) async fn ask<M>(
-    service: &'static str,
-    to: &Recipient<M>,
-    message: M,
-) -> Result<M::Result, Failure>
-where
-    M: Message + Send + 'static,
-    M::Result: Send,
-{
-    let asked = to.send(message).timeout(ASK_TIMEOUT).await;
-    asked.map_err(|error| Failure::mailbox(service, error))
-}
+impl ApiContext {
+    /// Sends a request to its actor. The caller decides how long to wait for the answer.
+    pub(crate) fn send<M: Request>(&self, request: M) -> RecipientRequest<M> {
+        M::recipient(&self.services).send(request)
+    }
 
-/// Like [`ask`], but waits until the answer comes or the daemon shuts down. For routes without a timeout.
-pub(crate) async fn ask_patiently<M>(
-    context: &ApiContext,
-    service: &'static str,
-    to: &Recipient<M>,
-    message: M,
-) -> Result<M::Result, Failure>
-where
-    M: Message + Send + 'static,
-    M::Result: Send,
-{
-    tokio::select! {
-        asked = to.send(message) => asked.map_err(|error| Failure::mailbox(service, error)),
-        () = context.drain.wait() => Err(Failure::stopping()),
+    /// Sends a request to its actor, and waits for the answer.
+    pub(crate) async fn ask<M: Request>(&self, request: M) -> Result<M::Result, Failure> {
+        let asked = self.send(request).timeout(ASK_TIMEOUT).await;
+        asked.map_err(|error| Failure::mailbox(M::ACTOR, error))
+    }
+
+    /// Like [`Self::ask`], but waits until the answer comes or the daemon shuts down. For routes
+    /// without a timeout.
+    pub(crate) async fn ask_patiently<M: Request>(&self, request: M) -> Result<M::Result, Failure> {
+        tokio::select! {
+            asked = self.send(request) => asked.map_err(|error| Failure::mailbox(M::ACTOR, error)),
+            () = self.drain.wait() => Err(Failure::stopping()),
+        }
     }
 }

@@ -22,7 +22,7 @@ use tokio::time::timeout;
 
 use super::deliveries;
 use super::resolve_file;
-use crate::common::answers::{Answer, answer, ask, on_disk};
+use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::common::local_path::absolute;
@@ -126,7 +126,7 @@ async fn share(
     let path = absolute(&body.path)?;
     let (to, warning) = recipient(&context, body.to.as_deref()).await?;
     let to_replica = check_replica(&context, to, body.plain).await?;
-    let refused = ask("exchange", &context.services.share, Share { path, to }).await?;
+    let refused = context.ask(Share { path, to }).await?;
     let what = format!("cannot share {}", body.path);
     let transfer = refused.map_err(|refused| Failure::refused(&what, refused))?;
     let begun = ShareBegun { transfer, recipient: to.map(HexId), to_replica, warning };
@@ -155,7 +155,7 @@ pub(crate) async fn download(
     message: GetFile,
 ) -> Result<HttpResponse, Failure> {
     let what = format!("cannot download {}", message.ticket.file.short());
-    let refused = ask("exchange", &context.services.get_file, message).await?;
+    let refused = context.ask(message).await?;
     refused.map(begun).map_err(|refused| Failure::refused(&what, refused))
 }
 
@@ -250,15 +250,14 @@ async fn stop_transfer(
     numbered: web::Path<Numbered>,
 ) -> Answer<Begun> {
     let transfer = numbered.transfer;
-    let result =
-        ask("exchange", &context.services.stop_transfer, StopTransfer { transfer }).await?;
+    let result = context.ask(StopTransfer { transfer }).await?;
     let what = format!("cannot stop transfer {transfer}");
     result.map_err(|refused| Failure::refused(&what, refused))?;
     answer(Begun { transfer })
 }
 
 async fn clear_transfers(context: web::Data<ApiContext>) -> Result<HttpResponse, Failure> {
-    ask("exchange", &context.services.clear_transfers, ClearTransfers).await?;
+    context.ask(ClearTransfers).await?;
     Ok(HttpResponse::NoContent().finish())
 }
 
@@ -276,7 +275,7 @@ async fn uploaded_copy(context: &ApiContext, file: FileId) -> Result<Option<Path
     let (path, uploads) = (found.path.clone(), Arc::clone(&context.uploads));
     let others = view.files.iter().filter(|other| other.row.file != file);
     let mut others: Vec<PathBuf> = others.map(|other| other.path.clone()).collect();
-    let folders = ask("folders", &context.services.folders, FoldersWanted).await?;
+    let folders = context.ask(FoldersWanted).await?;
     others.extend(folders.into_iter().map(|folder| folder.path));
     let found = on_disk(move || {
         let alone = uploads.is_untouched(&path) && local_files::find_below(&others, &path).is_err();
@@ -312,7 +311,7 @@ async fn forget(context: web::Data<ApiContext>, body: web::Json<AskFile>) -> Ans
             "it was not uploaded from a browser, or the copy is in use; forget it without deleting";
         return Err(Failure::refused(&what, Refused { why: why.into() }));
     }
-    let result = ask("exchange", &context.services.forget, Forget { file }).await?;
+    let result = context.ask(Forget { file }).await?;
     result.map_err(|why| Failure::refused(&what, why))?;
     if let Some(path) = copy {
         let shown = path.display().to_string();

@@ -27,7 +27,7 @@ use kith_store::local_files::range::{self, BehindEnd};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::common::answers::{Answer, answer, ask, on_disk};
+use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::common::local_path::absolute;
@@ -138,7 +138,7 @@ async fn save(
     body: web::Json<AskSave>,
 ) -> Answer<FileLink> {
     let (path, archive) = (absolute(&body.path)?, body.archive);
-    let folders = ask("folders", &context.services.folders, FoldersWanted).await?;
+    let folders = context.ask(FoldersWanted).await?;
     let mut roots: Vec<PathBuf> = folders.into_iter().map(|folder| folder.path).collect();
     roots.extend(context.pieces().files.iter().map(|file| file.path.clone()));
     let found = on_disk(move || {

@@ -12,7 +12,7 @@ use kith_store::uploads::{UploadError, UploadId, Uploads};
 use serde::{Deserialize, Serialize};
 
 use super::pieces::recipient;
-use crate::common::answers::{Answer, answer, ask};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::http::bodies::BODY_BYTES_MAX;
@@ -204,7 +204,7 @@ async fn share_upload(
     let number = numbered.upload;
     let path = on_disk(&context, move |uploads| uploads.finish(number)).await?;
     let shown = path_text(&path);
-    let begun = ask("exchange", &context.services.share, Share { path, to }).await?;
+    let begun = context.ask(Share { path, to }).await?;
     let transfer = begun.map_err(|why| Failure::refused(&format!("cannot share {shown}"), why))?;
     let shared = SharedUpload { path: shown, transfer, recipient: to.map(HexId), warning };
     Ok(HttpResponse::Accepted().json(Shaped::new(shared)))

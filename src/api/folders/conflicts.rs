@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use super::git::diverged;
 use super::merge::{difference, has_content, merge, merge_additions, rebuild};
-use crate::common::answers::{Answer, answer, ask_patiently, on_disk};
+use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::common::local_path::absolute;
@@ -170,8 +170,7 @@ async fn resolve_conflict(
     let discarded =
         [current.filter(|_| body.keep != Keep::Current), (body.keep != Keep::Copy).then_some(copy)];
     let message = ResolveConflict { copy: copy_path, state, resolution };
-    let done =
-        ask_patiently(&context, "folders", &context.services.resolve_conflict, message).await?;
+    let done = context.ask_patiently(message).await?;
     done.map_err(|why| Failure::refused(&what, why))?;
     let discarded = discarded.into_iter().flatten().map(|file| file.path).collect();
     answer(Resolved { path: path_text(&path), discarded })
@@ -183,7 +182,7 @@ fn refusal(what: &str, why: &impl ToString, remedy: &str) -> Failure {
 
 async fn read(context: &ApiContext, path: &str, what: &str) -> Result<Conflict, Failure> {
     let message = ConflictWanted { path: absolute(path)? };
-    let found = ask_patiently(context, "folders", &context.services.conflict, message).await?;
+    let found = context.ask_patiently(message).await?;
     let conflict = found.map_err(|why| Failure::refused(what, why))?;
     // Keeping one side of a branch or stash would drop the commits of the other.
     let copy =
@@ -209,8 +208,7 @@ async fn merged(
         Err(why) => return Ok(Err((*why).into())),
     };
     let message = VersionsWanted { path: conflict.path.clone() };
-    let versions =
-        ask_patiently(context, "folders", &context.services.folder_versions, message).await?;
+    let versions = context.ask_patiently(message).await?;
     Ok(match versions {
         Ok(versions) => merge_with(context, conflict, texts, &versions, keep).await,
         Err(why) => Err(why.into()),
@@ -262,7 +260,7 @@ async fn fetch(
     let to = Some(path_text(area.path()));
     let options = RestoreOptions { select: Select::Number(number), to, dry_run: false };
     let message = RestoreFile { path: conflict.path.clone(), options };
-    let report = ask_patiently(context, "folders", &context.services.restore_file, message).await;
+    let report = context.ask_patiently(message).await;
     let report = report.map_err(|_| Unmerged::Unreadable("the daemon is stopping".into()))??;
     if let Some((_, why)) = report.failures.into_iter().next() {
         return Err(Unmerged::Unreadable(why));

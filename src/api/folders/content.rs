@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use super::AskAboutFolder;
 use super::listing::list;
 use super::reader::Reader;
-use crate::common::answers::{Answer, answer, ask_patiently, on_disk};
+use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::common::local_path::{absolute, expand_home};
@@ -127,7 +127,7 @@ pub(super) async fn find(
     path: PathBuf,
     what: &str,
 ) -> Result<FoundPath, Failure> {
-    let found = ask_patiently(context, "folders", &context.services.find_path, FindPath(path));
+    let found = context.ask_patiently(FindPath(path));
     found.await?.map_err(|why| Failure::refused(what, why))
 }
 

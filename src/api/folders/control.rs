@@ -4,7 +4,7 @@ use actix_web::web;
 use kith_actors::messages::{ControlFolder, FolderAction, FolderDone};
 use serde::{Deserialize, Serialize};
 
-use crate::common::answers::{Answer, answer, ask_patiently};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::common::local_path::{absolute, name_or_path};
@@ -200,7 +200,7 @@ pub(super) async fn act(
     action: FolderAction,
 ) -> Result<FolderDone, Failure> {
     let message = ControlFolder { folder: name_or_path(folder)?, action };
-    let done = ask_patiently(context, "folders", &context.services.control_folder, message).await?;
+    let done = context.ask_patiently(message).await?;
     done.map_err(|why| Failure::refused(&format!("cannot {verb} {folder}"), why))
 }
 

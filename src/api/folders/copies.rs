@@ -8,7 +8,7 @@ use kith_folders::copies::Completeness;
 use kith_mesh::view::View;
 use serde::{Deserialize, Serialize};
 
-use crate::common::answers::{Answer, answer, ask_patiently};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::operation::operations;
@@ -75,6 +75,6 @@ impl FolderCopy {
 
 async fn flush_folders(context: web::Data<ApiContext>) -> Answer<FoldersFlushed> {
     let message = FlushFolders { within: FLUSH_TIME };
-    let left = ask_patiently(&context, "folders", &context.services.flush_folders, message).await?;
+    let left = context.ask_patiently(message).await?;
     answer(FoldersFlushed { left: left.map_err(|why| Failure::refused("cannot flush", why))? })
 }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::control::{FolderResult, act};
 use super::list::described;
 use super::{Folder, LocalChange, current, find, quantity};
-use crate::common::answers::{Answer, answer, ask};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::common::local_path::expand_home;
@@ -100,6 +100,6 @@ pub(super) async fn scanned(
 ) -> Result<Option<ShownFolder>, Failure> {
     let scan = act(context, "scan", text, FolderAction::Rescan { verify: false }).await;
     let Ok(done) = scan else { return Ok(None) };
-    let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
+    let rows = context.ask(FoldersWanted).await?;
     Ok(rows.into_iter().find(|shown| shown.path == done.path))
 }

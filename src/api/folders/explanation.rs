@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::FolderMember;
 use super::list::labelled;
 use super::matching::find;
-use crate::common::answers::{Answer, answer, ask_patiently};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::operation::operations;
@@ -84,9 +84,7 @@ async fn why_path(
     let found = find(&context, &query.path).await?.map_err(refused)?;
     let message = ExplainPath(found.folder, found.path.clone());
     let Explanation { state, about, why } =
-        ask_patiently(&context, "folders", &context.services.explain_path, message)
-            .await?
-            .map_err(refused)?;
+        context.ask_patiently(message).await?.map_err(refused)?;
     let view = context.view();
     let (reason, text, remedy) = words(&why, &about, &found, &view);
     let state = match state {

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::list::described;
 use super::lookup::find;
-use crate::common::answers::{Answer, answer, ask, on_disk};
+use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::common::local_path::expand_home;
@@ -148,7 +148,7 @@ async fn folder_files(
 
 /// The directory of a folder. It is taken from the actor's row, because the JSON shape loses bytes that are not UTF-8.
 pub(super) async fn root_of(context: &ApiContext, text: &str) -> Result<PathBuf, Failure> {
-    let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
+    let rows = context.ask(FoldersWanted).await?;
     let roots: Vec<PathBuf> = rows.iter().map(|row| row.path.clone()).collect();
     let view = context.view();
     let folders: Vec<_> = rows.into_iter().map(|row| described(row, &view)).collect();

@@ -13,7 +13,7 @@ use super::control::act;
 use super::list::labelled;
 use super::listing::{UnaskedMember, unasked};
 use super::matching::{PATHS_BODY_BYTES_MAX, in_one_folder};
-use crate::common::answers::{Answer, answer, ask_patiently};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::operation::operations;
@@ -105,12 +105,7 @@ pub(super) async fn free(
     );
     let scope =
         FreeScope { paths: Arc::new(paths.iter().map(ToString::to_string).collect()), on_demand };
-    let report = ask_patiently(
-        context,
-        "folders",
-        &context.services.free_path,
-        FreePath(found.folder, scope),
-    );
+    let report = context.ask_patiently(FreePath(found.folder, scope));
     let report = report.await?.map_err(|why| Failure::refused(&what, why))?;
     let view = context.view();
     let single = report.single.into_iter();

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::FolderMember;
 use super::content::{content_id, media_type};
 use super::list::labelled;
-use crate::common::answers::{Answer, answer, ask, ask_patiently};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::common::local_path::{absolute, expand_home};
@@ -220,8 +220,7 @@ async fn restore_file(
     };
     let message = RestoreFile { path: absolute(&body.path)?, options };
     let what = format!("cannot restore {}", body.path);
-    let report =
-        ask_patiently(&context, "folders", &context.services.restore_file, message).await?;
+    let report = context.ask_patiently(message).await?;
     let report = report.map_err(|why| Failure::refused(&what, why))?;
     // Clients that restore a single file take the status 200 to mean that it is back.
     if let ([(path, why)], 0) = (
@@ -283,8 +282,7 @@ async fn folder_versions(
 ) -> Answer<FolderVersions> {
     let message = VersionsWanted { path: absolute(&query.path)? };
     let what = format!("cannot list the versions of {}", query.path);
-    let found =
-        ask_patiently(&context, "folders", &context.services.folder_versions, message).await?;
+    let found = context.ask_patiently(message).await?;
     let found = found.map_err(|why| Failure::refused(&what, why))?;
     let view = context.view();
     answer(FolderVersions {
@@ -318,7 +316,7 @@ async fn folder_log(
         return answer(FolderLog { changes: changes_in(&context, folder, scope, limit).await? });
     }
     let mut changes = Vec::new();
-    for folder in ask("folders", &context.services.folders, FoldersWanted).await? {
+    for folder in context.ask(FoldersWanted).await? {
         let scope = LogScope::Folder(folder.row.folder);
         changes.extend(changes_in(&context, &folder.name, scope, limit).await?);
         changes.sort_by_key(|change| Reverse(change.at_ms));
@@ -335,7 +333,7 @@ async fn changes_in(
 ) -> Result<Vec<FolderChange>, Failure> {
     let name = matches!(scope, LogScope::Folder(_)).then_some(folder);
     let message = FolderLogWanted { scope, limit };
-    let log = ask_patiently(context, "folders", &context.services.folder_log, message).await?;
+    let log = context.ask_patiently(message).await?;
     let log =
         log.map_err(|why| Failure::refused(&format!("cannot read the log of {folder}"), why))?;
     let changes = log.into_iter().map(|entry| FolderChange {

@@ -15,7 +15,7 @@ use super::FolderMember;
 use super::list::labelled;
 use super::lookup::FolderLookupError;
 use super::offers::FolderOffer;
-use crate::common::answers::{Answer, answer, ask, ask_patiently};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::operation::operations;
@@ -159,12 +159,7 @@ async fn purge_hosted_replica(
 ) -> Answer<HostedPurged> {
     let (folder, replica) = find(&context, &body.id).await?;
     let change = HostChange::Purge { since_ms: body.since_ms, dry_run: body.dry_run };
-    let purged = ask_patiently(
-        &context,
-        "folders",
-        &context.services.change_hosting,
-        ChangeHosting { folder, change },
-    );
+    let purged = context.ask_patiently(ChangeHosting { folder, change });
     let bytes = purged
         .await?
         .map_err(|why| Failure::refused(&format!("cannot purge {}", replica.name), why))?;
@@ -207,22 +202,15 @@ pub(super) async fn change(
     folder: FolderId,
     change: HostChange,
 ) -> Result<Result<(), Refused>, Failure> {
-    ask_patiently(
-        context,
-        "folders",
-        &context.services.change_hosting,
-        ChangeHosting { folder, change },
-    )
-    .await
-    .map(|changed| changed.map(drop))
+    context.ask_patiently(ChangeHosting { folder, change }).await.map(|changed| changed.map(drop))
 }
 
 pub(super) async fn shown(context: &ApiContext) -> Result<Vec<ShownReplica>, Failure> {
-    Ok(ask("folders", &context.services.hosted, HostedWanted).await?.stored)
+    Ok(context.ask(HostedWanted).await?.stored)
 }
 
 pub(super) async fn inherited(context: &ApiContext) -> Result<Vec<InheritedFolder>, Failure> {
-    let all = ask("folders", &context.services.hosted, HostedWanted).await?.inherited;
+    let all = context.ask(HostedWanted).await?.inherited;
     let described = all.into_iter().map(|one| InheritedFolder {
         id: HEXLOWER.encode(&one.folder.0),
         name: one.name.map(|name| directory_name(&name).to_owned()),

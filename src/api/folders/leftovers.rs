@@ -5,7 +5,7 @@ use kith_actors::messages::LeftoversWanted;
 use kith_store::folders::Leftovers;
 use serde::Deserialize;
 
-use crate::common::answers::{Answer, answer, ask_patiently};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::common::local_path::absolute;
@@ -32,7 +32,7 @@ async fn folder_leftovers(
     query: web::Query<OfFolder>,
 ) -> Answer<Leftovers> {
     let message = LeftoversWanted { root: absolute(&query.folder)? };
-    let found = ask_patiently(&context, "folders", &context.services.leftovers, message).await?;
+    let found = context.ask_patiently(message).await?;
     let why = |why| Failure::refused(&format!("cannot read {}", query.folder), why);
     answer(found.map_err(why)?)
 }

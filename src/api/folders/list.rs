@@ -23,7 +23,7 @@ use super::shapes::{
     ChangesAfterRemoval, Folder, FolderAccess, FolderMember, FolderSafety, FolderStop, Folders,
     LocalChange, MassChangeAlert, MemberProgress,
 };
-use crate::common::answers::{Answer, answer, ask};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::operation::operations;
@@ -52,7 +52,7 @@ pub(crate) async fn current(context: &ApiContext) -> Result<Vec<Folder>, Failure
 
 /// The same, before it is put into words.
 pub(super) async fn shown(context: &ApiContext) -> Result<Vec<ShownFolder>, Failure> {
-    let mut rows = ask("folders", &context.services.folders, FoldersWanted).await?;
+    let mut rows = context.ask(FoldersWanted).await?;
     for shown in &mut rows {
         discount_copies(&mut shown.row, &context.facts.health.ledger());
     }

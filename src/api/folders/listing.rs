@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use super::content::{content_id, media_type};
 use super::list::labelled;
 use super::{FolderEntryKind, FolderMember, offers};
-use crate::common::answers::{Answer, answer, ask_patiently};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::common::local_path::{absolute, name_or_path};
@@ -255,7 +255,7 @@ pub(super) async fn list(
     message: ListFolder,
     what: &str,
 ) -> Result<messages::FolderListing, Failure> {
-    let listed = ask_patiently(context, "folders", &context.services.list_folder, message).await?;
+    let listed = context.ask_patiently(message).await?;
     let listed = listed.map_err(|why| Failure::refused(what, why))?;
     if listed.listing.exists || listed.path.is_empty() {
         Ok(listed)

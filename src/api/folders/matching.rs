@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 
 use super::LOG_LIMIT_MAX;
 use super::listing::unasked;
-use crate::common::answers::{Answer, answer, ask, ask_patiently, on_disk};
+use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::common::local_path::absolute;
@@ -91,7 +91,7 @@ pub(super) async fn find(
     context: &ApiContext,
     text: &str,
 ) -> Result<Result<FoundPath, Refused>, Failure> {
-    ask_patiently(context, "folders", &context.services.find_path, FindPath(absolute(text)?)).await
+    context.ask_patiently(FindPath(absolute(text)?)).await
 }
 
 /// The folder of some absolute paths, and where they are in it. `what` begins an error.
@@ -304,7 +304,7 @@ impl Tree {
             if self.with_deleted && self.logged.is_none() {
                 let message =
                     FolderLogWanted { scope: LogScope::Folder(found.folder), limit: LOG_LIMIT_MAX };
-                let lines = ask("folders", &context.services.folder_log, message).await?;
+                let lines = context.ask(message).await?;
                 let lines =
                     lines.map_err(|why| Failure::refused("cannot read the change log", why))?;
                 self.logged = Some(lines.into_iter().map(|line| line.path).collect());
@@ -343,9 +343,7 @@ impl Tree {
             let message =
                 ListFolder { scope: ListingScope::Named(found.root.clone()), query: query.clone() };
             let FolderListing { listing, filter, silent, .. } =
-                match ask_patiently(context, "folders", &context.services.list_folder, message)
-                    .await?
-                {
+                match context.ask_patiently(message).await? {
                     Ok(page) => page,
                     Err(refused) => {
                         self.errors.insert(refused.why);

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::AskAboutFolder;
 use super::list::shown;
 use super::lookup::find_by;
-use crate::common::answers::{Answer, answer, ask_patiently};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::common::local_path::{absolute, expand_home};
@@ -114,7 +114,7 @@ async fn add_folder(
         create: create.unwrap_or(true),
         plain,
     };
-    let added = ask_patiently(&context, "folders", &context.services.add_folder, message).await?;
+    let added = context.ask_patiently(message).await?;
     let ticket = added.map_err(|why| Failure::refused(&format!("cannot use {path}"), why))?;
     answer(FolderTickets::of(&ticket))
 }
@@ -157,7 +157,7 @@ async fn leave_folder(
 ) -> Answer<LeftFolder> {
     let folder = body.into_inner().folder;
     let message = LeaveFolder { folder: expand_home(&folder)?.into() };
-    let left = ask_patiently(&context, "folders", &context.services.leave_folder, message).await?;
+    let left = context.ask_patiently(message).await?;
     let path = left.map_err(|why| Failure::refused(&format!("cannot leave {folder}"), why))?;
     answer(LeftFolder { path: path.display().to_string() })
 }

@@ -22,7 +22,7 @@ use super::FolderMember;
 use super::hosting;
 use super::list::labelled;
 use super::listing::relative;
-use crate::common::answers::{Answer, answer, ask, ask_patiently, on_disk};
+use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::common::local_path::{absolute, home};
@@ -257,7 +257,7 @@ async fn decline_folder(
         hosting::change(&context, folder, HostChange::Decline).await?
     } else {
         let message = ChangeSharing(ShareCommand::Decline(folder));
-        ask_patiently(&context, "folders", &context.services.change_sharing, message).await?
+        context.ask_patiently(message).await?
     };
     declined.map_err(|why| Failure::refused(&format!("cannot decline {}", offer.name), why))?;
     answer(offer)
@@ -285,7 +285,7 @@ async fn accept(
         return Ok(changed.map(|()| path.display().to_string()));
     }
     let message = AcceptFolder { folder, to, mode, plain };
-    let path = ask_patiently(context, "folders", &context.services.accept_folder, message).await?;
+    let path = context.ask_patiently(message).await?;
     Ok(path.map(|path| path.display().to_string()))
 }
 
@@ -328,7 +328,7 @@ pub(super) async fn offers(context: &ApiContext) -> Result<Vec<FolderOffer>, Fai
 }
 
 async fn with_ids(context: &ApiContext) -> Result<Vec<(FolderId, FolderOffer)>, Failure> {
-    let rows = ask("folders", &context.services.folder_offers, FolderOffersWanted).await?;
+    let rows = context.ask(FolderOffersWanted).await?;
     let free_bytes = match home().filter(|_| !rows.is_empty()) {
         Some(home) => usable_at(home).await,
         None => None,

@@ -91,7 +91,7 @@ impl Reader {
         let (path, content, silent) = (self.file.path.clone(), self.content, self.silent.clone());
         let wanted = PartWanted { path, content, part, urgent: self.window == 1, silent };
         let message = ReadPart { folder: self.file.folder, wanted, may_be_here: self.may_be_here };
-        let sent = self.context.services.read_part.send(message);
+        let sent = self.context.send(message);
         let what = self.what.clone();
         let answer = move |sent: Result<Result<PartRead, Refused>, _>| {
             let read = sent.map_err(|error| Failure::mailbox("folders", error))?;

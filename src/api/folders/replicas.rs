@@ -16,7 +16,7 @@ use super::list::current;
 use super::lookup::find;
 use super::sharing::renew_code;
 use super::{Folder, MemberProgress};
-use crate::common::answers::{Answer, answer, ask_patiently};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::common::local_path::expand_home;
@@ -227,8 +227,7 @@ impl<'a> Control<'a> {
     async fn send(&mut self, command: ReplicaCommand) -> Result<Result<(), Refused>, Failure> {
         let message =
             ControlReplica { folder: self.folder.to_owned(), replica: self.result.id.0, command };
-        let done =
-            ask_patiently(self.context, "folders", &self.context.services.control_replica, message);
+        let done = self.context.ask_patiently(message);
         Ok(done.await?.map(|report| self.result.verified = report.map(Into::into)))
     }
 }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::list::{described, labelled};
 use super::lookup::find_by;
 use super::{Folder, FolderAccess, FolderMember};
-use crate::common::answers::{Answer, answer, ask};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::local_path::expand_home;
 use crate::operation::operations;
@@ -95,7 +95,7 @@ async fn folder_members(
     context: web::Data<ApiContext>,
     query: web::Query<MembersQuery>,
 ) -> Answer<FolderParticipants> {
-    let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
+    let rows = context.ask(FoldersWanted).await?;
     let view = context.view();
     let shown = find_by(&rows, &expand_home(&query.folder)?, |row| (&row.name, &row.path))
         .map_err(|error| error.failure(format!("cannot find the folder {}", query.folder)))?;

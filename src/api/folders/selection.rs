@@ -13,7 +13,7 @@ use super::discarding::scanned;
 use super::freeing::{Freed, free};
 use super::matching::{PATHS_BODY_BYTES_MAX, in_one_folder};
 use super::{Folder, FolderMember, FolderResult, described};
-use crate::common::answers::{Answer, answer, ask, ask_patiently, on_disk};
+use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::operation::operations;
@@ -181,8 +181,7 @@ async fn select(
         status_before(context, &found, &paths).await?
     };
     let message = SelectPaths(found.folder, paths.clone(), choice);
-    let refusals =
-        ask_patiently(context, "folders", &context.services.select_paths, message).await?;
+    let refusals = context.ask_patiently(message).await?;
     let refusals = refusals
         .map_err(|why| Failure::refused(&rule.failure(&kith_text::first_few(texts)), why))?;
     let result = FolderResult {
@@ -211,7 +210,7 @@ async fn status_before(
     found: &FoundPath,
     inside: &[FolderPath],
 ) -> Result<Option<(FolderRow, Folder)>, Failure> {
-    let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
+    let rows = context.ask(FoldersWanted).await?;
     let all = Vec::from_iter(inside.iter().map(|path| paths::below(&found.root, path)));
     let are_there =
         on_disk(move || all.iter().try_for_each(|path| path.symlink_metadata().map(drop)))

@@ -15,7 +15,7 @@ use kith_text::program::{KITH, PROGRAM};
 use serde::{Deserialize, Serialize};
 
 use super::list::labelled;
-use crate::common::answers::{Answer, answer, ask_patiently};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::common::local_path::expand_home;
@@ -162,7 +162,7 @@ pub(super) async fn renew_code(
 ) -> Result<Result<Option<RecoveryCode>, Refused>, Failure> {
     let request = Request { context, folder, grant: FolderGrant::Encrypted, plain: false };
     let message = PlanSharing { folder: folder.into(), nodes: vec![replica], grant: request.grant };
-    let planned = ask_patiently(context, "folders", &context.services.plan_sharing, message);
+    let planned = context.ask_patiently(message);
     let SharingPlan { key, plans, .. } =
         planned.await?.map_err(|why| request.refusal(None, why))?;
     match plans.into_iter().find_map(Result::err) {
@@ -186,7 +186,7 @@ impl Request<'_> {
         let nodes = self.nodes(with).await?;
         let folder = expand_home(self.folder)?.into();
         let message = PlanSharing { folder, nodes: nodes.clone(), grant: self.grant };
-        let planned = ask_patiently(context, "folders", &context.services.plan_sharing, message);
+        let planned = context.ask_patiently(message);
         let SharingPlan { key, name, plans } =
             planned.await?.map_err(|why| self.refusal(None, why))?;
         let folder = key.id();
@@ -244,8 +244,7 @@ impl Request<'_> {
         }
         if self.grant != FolderGrant::Encrypted {
             let message = ChangeSharing(ShareCommand::Set { folder, nodes, grant: self.grant });
-            let changed =
-                ask_patiently(context, "folders", &context.services.change_sharing, message);
+            let changed = context.ask_patiently(message);
             changed.await?.map_err(|why| self.refusal(None, why))?;
         }
         Ok(FolderShared { name, nodes: steps.into_iter().map(|(_, node)| node).collect() })
@@ -283,8 +282,7 @@ impl Request<'_> {
 
     async fn change_list(&self, command: Command) -> Result<Result<(), Refused>, Failure> {
         let message = ChangeMembers(command);
-        let service = &self.context.services.change_members;
-        Ok(ask_patiently(self.context, "member list", service, message).await?.map(drop))
+        Ok(self.context.ask_patiently(message).await?.map(drop))
     }
 
     /// The outcome if the member list does not change.

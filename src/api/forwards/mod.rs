@@ -22,7 +22,7 @@ use self::shapes::{
     OfferedQuery, StdioForward,
 };
 use super::operation::operations;
-use crate::common::answers::{Answer, answer, ask};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::peers::commands::{named, other};
@@ -76,8 +76,7 @@ async fn forward(context: web::Data<ApiContext>, body: web::Json<AskForward>) ->
     }
     let peer = other(&context, &to, "forward to").await?;
     let spec = ForwardSpec { local, to: peer.to_string(), port };
-    let local =
-        ask("forwarder", &context.services.open_forward, OpenForward { spec, save }).await?;
+    let local = context.ask(OpenForward { spec, save }).await?;
     let local = local.map_err(|refused| Failure::refused("cannot forward", refused))?;
     answer(Forwarded { local })
 }
@@ -102,7 +101,7 @@ async fn probe(context: &ApiContext, to: NodeId, port: u16) -> Result<Option<Str
         return Ok(None);
     }
     let probe = OpenPort { to, port, probe: true };
-    Ok(match ask("forwarder", &context.services.open_port, probe).await? {
+    Ok(match context.ask(probe).await? {
         Ok((_sender, mut receiver)) => {
             let answered = tokio::time::timeout(PROBE_WITHIN, receiver.established()).await;
             answered.ok().and_then(Result::err)
@@ -128,7 +127,7 @@ async fn offered_ports(
 }
 
 async fn forwards(context: web::Data<ApiContext>) -> Answer<Forwards> {
-    let report = ask("forwarder", &context.services.forwards, ForwardsWanted).await?;
+    let report = context.ask(ForwardsWanted).await?;
     let view = context.view();
     let stdio = report.stdio.into_iter().map(|(peer, port, usage)| StdioForward {
         to: view.name(&peer),
@@ -152,7 +151,7 @@ async fn stop_forward(
     body: web::Json<AskForwardStop>,
 ) -> Answer<Forwarded> {
     let local = body.local;
-    let closed = ask("forwarder", &context.services.close_forward, CloseForward(local)).await?;
+    let closed = context.ask(CloseForward(local)).await?;
     closed.map_err(|refused| Failure::refused("cannot stop forwarding", refused))?;
     answer(Forwarded { local })
 }
@@ -170,7 +169,7 @@ async fn offer(context: web::Data<ApiContext>, body: web::Json<AskOffer>) -> Ans
     let offer = PortOffer::to_nodes(&service, peers).map_err(|error| {
         Failure::usage(error.to_string(), "write 22, printer.lan:631 or 8080=router.lan:80")
     })?;
-    let saved = ask("forwarder", &context.services.add_offer, AddOffer(offer.clone())).await?;
+    let saved = context.ask(AddOffer(offer.clone())).await?;
     let saved = saved.map_err(|refused| Failure::refused("cannot offer the port", refused))?;
     let view = context.view();
     answer(Offered {
@@ -186,7 +185,7 @@ async fn stop_offer(
     context: web::Data<ApiContext>,
     body: web::Json<AskOfferStop>,
 ) -> Answer<OfferStopped> {
-    let stopped = ask("forwarder", &context.services.stop_offer, StopOffer(body.port)).await?;
+    let stopped = context.ask(StopOffer(body.port)).await?;
     stopped.map_err(|refused| Failure::refused("cannot withdraw the offer", refused))?;
     answer(OfferStopped { port: body.port })
 }

@@ -5,12 +5,12 @@ use std::net::{Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix::{Message, Recipient};
 use kith_actors::alarms::Alarm;
 use kith_actors::messages::{
     FolderOffersWanted, FoldersWanted, LetterEvent, LettersWanted, MailView, MembersWanted,
     RegistryStatus, StatusWanted,
 };
+use kith_actors::services::Request;
 use kith_folders::FolderId;
 use kith_health::{
     Facts, Finding, FolderFacts, Kind, ListedProblem, Observation, ReportKey, ReportKeys,
@@ -25,7 +25,6 @@ use kith_store::unix_ms;
 use kith_text::program::KITH;
 
 use super::shapes::Problem;
-use crate::common::answers::ask;
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::folders::{Folder, described};
@@ -66,11 +65,11 @@ pub(crate) async fn assess(context: &ApiContext) -> Result<Assessment, Failure> 
 }
 
 pub(super) async fn gather(context: &ApiContext) -> Result<Assessment, Failure> {
-    let ApiContext { services, facts, .. } = context;
+    let facts = &context.facts;
     let (registry, shown, offers, alarms, messages) = tokio::join!(
-        ask("registry", &services.status, StatusWanted),
-        briefly(&services.folders, FoldersWanted),
-        briefly(&services.folder_offers, FolderOffersWanted),
+        context.ask(StatusWanted),
+        briefly(context, FoldersWanted),
+        briefly(context, FolderOffersWanted),
         alarms(context),
         messages(context),
     );
@@ -116,11 +115,8 @@ pub(super) async fn gather(context: &ApiContext) -> Result<Assessment, Failure> 
 }
 
 /// The answer of an actor, if it comes soon.
-pub(super) async fn briefly<M>(to: &Recipient<M>, message: M) -> Option<M::Result>
-where
-    M: Message<Result: Send> + Send + 'static,
-{
-    tokio::time::timeout(PART_TIMEOUT, to.send(message)).await.ok()?.ok()
+pub(super) async fn briefly<M: Request>(context: &ApiContext, request: M) -> Option<M::Result> {
+    tokio::time::timeout(PART_TIMEOUT, context.send(request)).await.ok()?.ok()
 }
 
 fn unavailable(part: &str) -> Alarm {
@@ -130,7 +126,7 @@ fn unavailable(part: &str) -> Alarm {
 async fn alarms(context: &ApiContext) -> Vec<Alarm> {
     let mut alarms = context.facts.alarms.all();
     if let Some((kind, _)) = alarms.iter_mut().find(|(kind, _)| *kind == Kind::MemberList)
-        && let Some(members) = briefly(&context.services.members, MembersWanted).await
+        && let Some(members) = briefly(context, MembersWanted).await
         && members.access.is_removed(&context.facts.id)
     {
         *kind = Kind::Removed;
@@ -209,7 +205,7 @@ async fn messages(context: &ApiContext) -> Vec<Finding> {
         return health.messages.lock().findings.clone();
     }
     let wanted = LettersWanted { with: None, limit: MESSAGES_MAX };
-    let Some(Ok(letters)) = briefly(&context.services.letters, wanted).await else {
+    let Some(Ok(letters)) = briefly(context, wanted).await else {
         let (kind, text) = unavailable("messages");
         let mut known = health.messages.lock().findings.clone();
         known.push(Finding::of_daemon(kind, context.facts.id, text));

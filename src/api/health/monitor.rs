@@ -9,6 +9,7 @@ use actix_web::web;
 use kith_actors::hooks::{Event, EventKind, FolderRef, NodeRef, ProblemRef};
 use kith_actors::messages::{MembersWanted, Tell};
 use kith_actors::send_unbounded;
+use kith_actors::services::Request;
 use kith_base::text::variant_name;
 use kith_base::wire::bounded::Text;
 use kith_folders::FolderId;
@@ -178,7 +179,7 @@ impl Monitor {
         if folders.is_empty() {
             return BTreeMap::new();
         }
-        let Some(list) = briefly(&self.context.services.members, MembersWanted).await else {
+        let Some(list) = briefly(&self.context, MembersWanted).await else {
             return folders.into_iter().map(|id| (id, ReportAudience::default())).collect();
         };
         let audiences = folders.into_iter().filter_map(|id| {
@@ -191,7 +192,7 @@ impl Monitor {
 
     fn send(&self, report: Text<1024>) {
         let event = topology::Event::Health(report);
-        send_unbounded(&self.context.services.topology, Tell { event, link: None });
+        send_unbounded(Request::recipient(&self.context.services), Tell { event, link: None });
     }
 
     /// The least free space on the disks of the state, the folders and the replicas. A directory

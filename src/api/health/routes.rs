@@ -52,8 +52,7 @@ async fn device_health(
 }
 
 async fn network_health(context: &ApiContext) -> Result<NetworkHealth, Failure> {
-    let (assessment, members) =
-        tokio::join!(assess(context), briefly(&context.services.members, MembersWanted));
+    let (assessment, members) = tokio::join!(assess(context), briefly(context, MembersWanted));
     let assessment = assessment?;
     // The member list also knows the versions of devices that send no report.
     let rows = members.into_iter().flat_map(|members| members.rows);

@@ -22,7 +22,7 @@ use kith_text::program::KITH;
 use serde::{Deserialize, Serialize};
 
 use super::join_info::public_place;
-use crate::common::answers::{Answer, answer, ask};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::members::{self, AskInvitation, IssuedInvitation};
@@ -138,7 +138,7 @@ async fn invite(context: web::Data<ApiContext>, body: web::Bytes) -> Answer<Invi
             ));
         }
     };
-    let asked = context.services.refresh_router_port.send(RefreshRouterPort);
+    let asked = context.send(RefreshRouterPort);
     let router = match asked.timeout(ROUTER_WAIT).await {
         Ok(router) => router,
         // The line still works in the local network, and the answer says so.
@@ -154,8 +154,7 @@ fn refused(why: &str, remedy: &str) -> Failure {
 
 /// Fails if the settings name another network than the one that is running, because the invitation would be stale.
 async fn check_settings(context: &ApiContext) -> Result<(), Failure> {
-    let pending =
-        ask("supervisor", &context.services.pending_restart, PendingRestartWanted).await?;
+    let pending = context.ask(PendingRestartWanted).await?;
     let pending = pending.map_err(|invalid| {
         refused(
             &format!("invalid configuration: {}", invalid.why),
@@ -183,7 +182,7 @@ async fn places_with_list(
 ) -> Result<Vec<DialAddress>, Failure> {
     let mut view = (*context.view()).clone();
     view.nodes.retain(|node| list_of(&node.card).is_some_and(|(theirs, _)| theirs == list));
-    let rows = ask("registry", &context.services.peers, PeersWanted).await?;
+    let rows = context.ask(PeersWanted).await?;
     let dialled = rows.iter().filter(|row| {
         // A port that is not on the card was opened by hole punching, and only for this node.
         let listens =
@@ -220,7 +219,7 @@ async fn write(
     router: Option<RouterPort>,
     issued: Option<(ListId, Issued)>,
 ) -> Answer<Invitation> {
-    let settings = ask("supervisor", &context.services.config, ConfigWanted).await?;
+    let settings = context.ask(ConfigWanted).await?;
     let cannot = |why: String| {
         let status = StatusCode::INTERNAL_SERVER_ERROR;
         Failure::new(status, Code::Internal, "cannot encode the invitation", why, "")
@@ -231,7 +230,7 @@ async fn write(
     let own = interfaces::dialable(listen, &entrance.advertise);
     let own =
         own.map_err(|error| cannot(format!("cannot list this device's addresses: {error}")))?;
-    let registry = ask("registry", &context.services.status, StatusWanted).await?;
+    let registry = context.ask(StatusWanted).await?;
     let router = router.or(registry.router);
     let forwarded = router.as_ref().and_then(RouterPort::public);
     let own = own.into_iter().chain(forwarded);

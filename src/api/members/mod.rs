@@ -31,7 +31,7 @@ pub use self::shapes::{
 };
 use super::operation::operations;
 use super::shapes::HexId;
-use crate::common::answers::{Answer, answer, ask, ask_patiently, on_disk};
+use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::common::resolve_node::{self, KnownNode};
@@ -95,7 +95,7 @@ operations! {
 }
 
 pub(super) async fn report(context: &ApiContext) -> Result<ListReport, Failure> {
-    ask("member list", &context.services.members, MembersWanted).await
+    context.ask(MembersWanted).await
 }
 
 /// Carries out a command. `what` begins the error.
@@ -104,13 +104,7 @@ async fn change(
     what: &str,
     command: Command,
 ) -> Result<CommandOutcome, Failure> {
-    let result = ask_patiently(
-        context,
-        "member list",
-        &context.services.change_members,
-        ChangeMembers(command),
-    )
-    .await?;
+    let result = context.ask_patiently(ChangeMembers(command)).await?;
     result.map_err(|refused| Failure::refused(what, refused))
 }
 
@@ -178,7 +172,7 @@ async fn listed(context: &ApiContext, what: &str, who: Option<&str>) -> Result<N
 
 /// The nodes that a new list starts with. Where labels collide, the node that the label is pinned to comes first.
 async fn known_nodes(context: &ApiContext) -> Result<Vec<(NodeId, String)>, Failure> {
-    let rows = ask("registry", &context.services.peers, PeersWanted).await?;
+    let rows = context.ask(PeersWanted).await?;
     let mut by_label: BTreeMap<String, Vec<KnownNode>> = BTreeMap::new();
     // A node without a label has only been refused, or been heard of.
     for node in resolve_node::known(&context.view(), &rows)
@@ -190,8 +184,7 @@ async fn known_nodes(context: &ApiContext) -> Result<Vec<(NodeId, String)>, Fail
     let mut nodes = Vec::new();
     for mut alike in by_label.into_values() {
         if alike.len() > 1 {
-            let pins =
-                ask("registry", &context.services.pins, PinsWanted(alike[0].label.clone())).await?;
+            let pins = context.ask(PinsWanted(alike[0].label.clone())).await?;
             alike.sort_by_key(|node| (!node.pinned, pins.label != Some(node.id)));
         }
         nodes.extend(alike.into_iter().map(|node| (node.id, node.label)));

@@ -14,7 +14,7 @@ use serde::Deserialize;
 
 use super::correspondents;
 use super::letters::{INBOX_BYTES, bounded, done, typed_digits, unknown};
-use crate::common::answers::{Answer, answer, ask};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::common::resolve_node::PREFIX_DIGITS_MIN;
@@ -97,7 +97,7 @@ async fn conversation(
     }
     let with = correspondents::with(&context, &named.who).await?;
     let wanted = ConversationWanted { with, before, limit, bytes_max: INBOX_BYTES };
-    let page = ask("courier", &context.services.conversation, wanted).await?;
+    let page = context.ask(wanted).await?;
     let page = done("cannot read the conversation", page)?;
     let view = context.view();
     let mut arrived: Vec<Exchanged> = page.letters.into_iter().rev().map(Into::into).collect();
@@ -131,7 +131,7 @@ async fn named(
             return Err(Failure::usage(why, &format!("{KITH} messages read WHO shows the ids")));
         }
         let wanted = FindLetters { digits, with };
-        let found = ask("courier", &context.services.find_letters, wanted).await?;
+        let found = context.ask(wanted).await?;
         let found = done("cannot look up the message", found)?;
         match found[..] {
             [] => return Err(unknown(text, "no sent or received message has this id prefix")),
@@ -169,7 +169,7 @@ async fn delete(context: web::Data<ApiContext>, body: web::Json<AskDelete>) -> A
     let mut all = Deleted::default();
     loop {
         let message = DeleteLetters { which: which.clone(), everywhere };
-        let deleted = ask("courier", &context.services.delete_letters, message).await?;
+        let deleted = context.ask(message).await?;
         let DeletedLetters { came, sent } = done("cannot delete messages", deleted)?;
         let count = |which: Deletion| sent.iter().filter(|one| **one == which).count() as u64;
         all.deleted += came + sent.len() as u64;

@@ -9,7 +9,6 @@ use kith_mesh::view::View;
 use kith_text::program::KITH;
 use kith_text::typed::bare;
 
-use crate::common::answers::ask;
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::common::resolve_node::{self, Addressee, NodeLookupError};
@@ -28,10 +27,10 @@ async fn named(context: &ApiContext, text: &str) -> Result<(Addressee, String), 
     if text.len() > WHO_BYTES_MAX {
         return Err(Failure::usage("the device name is too long", "use its id"));
     }
-    let rows = ask("registry", &context.services.peers, PeersWanted).await?;
+    let rows = context.ask(PeersWanted).await?;
     let mut known = resolve_node::known(&context.view(), &rows);
     let text = resolve_node::name(text, &known);
-    let pins = ask("registry", &context.services.pins, PinsWanted(text.clone())).await?;
+    let pins = context.ask(PinsWanted(text.clone())).await?;
     if text.parse::<IpAddr>().is_ok() {
         // This node sends no letters to itself. If another node has the same IP, the IP means that other node.
         known.retain(|known| known.id != context.facts.id);
@@ -128,7 +127,7 @@ pub(crate) async fn reader(
         Addressee::Dial(addr) => {
             let within = DIAL_WITHIN;
             let connect = Connect { addrs: vec![addr], host: None, within };
-            let answered = ask("registry", &context.services.connect, connect).await?;
+            let answered = context.ask(connect).await?;
             let (id, _) = answered.map_err(|no_link| {
                 let refused = Refused { why: no_link.why };
                 Failure::refused(&format!("cannot identify the device at {addr}"), refused)

@@ -25,7 +25,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
 use super::correspondents;
-use crate::common::answers::{Answer, answer, ask};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::common::resolve_node::PREFIX_DIGITS_MIN;
@@ -155,11 +155,11 @@ pub(super) async fn push(
     let files = ticketed_files(&body);
     let mut warnings: Vec<String> = warning.into_iter().collect();
     if let Some(shards) = shards.filter(|shards| shards.n > 1) {
-        let relays = ask("courier", &context.services.relays, RelaysWanted).await?;
+        let relays = context.ask(RelaysWanted).await?;
         warnings.extend(shared_routes(shards, hops.unwrap_or(relays.hops), reader, &relays.nodes));
     }
     let message = Push(Draft { to: reader, body, key, hops, shards, ttl_s });
-    let sent = ask("courier", &context.services.push, message).await?;
+    let sent = context.ask(message).await?;
     let letter = done(&format!("cannot send a message to {}", context.view().name(&reader)), sent)?;
     let unsaved = note_sent(&context, &letter, files).await;
     let letter = shape(&context, &letter);
@@ -236,7 +236,7 @@ async fn correspondent(context: &ApiContext, who: Option<&str>) -> Result<Option
 async fn letters(context: web::Data<ApiContext>, query: web::Query<Which>) -> Answer<Letters> {
     let limit = bounded(query.limit)?;
     let with = correspondent(&context, query.with.as_deref()).await?;
-    let listed = ask("courier", &context.services.letters, LettersWanted { with, limit }).await?;
+    let listed = context.ask(LettersWanted { with, limit }).await?;
     let listed = done("cannot list the messages", listed)?;
     let view = context.view();
     let conversation = |c| Conversation::of(c, view.label(&c.with).to_owned());
@@ -333,7 +333,7 @@ impl MailWatcher<'_> {
 }
 
 async fn one(context: &ApiContext, id: LetterId) -> Result<OutLetter, Failure> {
-    let found = ask("courier", &context.services.letter, LetterWanted(id)).await?;
+    let found = context.ask(LetterWanted(id)).await?;
     let found = done("cannot show the message", found)?;
     found.ok_or_else(|| {
         unknown(&id.to_string(), "it was not sent from this node, or is no longer in the history")
@@ -377,7 +377,7 @@ async fn find(context: &ApiContext, text: &str) -> Result<OutLetter, Failure> {
         return Err(Failure::usage(why, remedy));
     }
     let wanted = LettersWanted { with: None, limit: LIMIT_MAX };
-    let listed = ask("courier", &context.services.letters, wanted).await?;
+    let listed = context.ask(wanted).await?;
     let mut sent = done("cannot show the message", listed)?.sent;
     sent.retain(|letter| letter.id.to_string().starts_with(&prefix));
     match sent.len() {
@@ -451,7 +451,7 @@ async fn pull(
 ) -> Result<Portion, Failure> {
     let (peek, after) = (query.peek, query.after.unwrap_or(0));
     let message = Pull { with, peek, after, limit, bytes_max: INBOX_BYTES };
-    let pulled = ask("courier", &context.services.pull, message).await?;
+    let pulled = context.ask(message).await?;
     done("cannot read the inbox", pulled)
 }
 
@@ -460,13 +460,13 @@ async fn acknowledge(
     body: web::Json<AskAcknowledge>,
 ) -> Answer<Acknowledged> {
     let seen = body.letters.iter().map(|Came { id, from }| (from.0, id.0)).collect();
-    let acknowledged = ask("courier", &context.services.acknowledge, Acknowledge(seen)).await?;
+    let acknowledged = context.ask(Acknowledge(seen)).await?;
     let what = "cannot mark the messages as read";
     answer(Acknowledged { acknowledged: done(what, acknowledged)? })
 }
 
 async fn relays(context: web::Data<ApiContext>) -> Answer<Relays> {
-    let relays = ask("courier", &context.services.relays, RelaysWanted).await?;
+    let relays = context.ask(RelaysWanted).await?;
     let view = context.view();
     answer(Relays::of(relays, |id| view.label(id).to_owned()))
 }

@@ -19,7 +19,7 @@ use kith_text::program::KITH;
 use kith_text::typed::bare;
 
 use super::tags::keyword;
-use crate::common::answers::{Answer, answer, ask, on_disk};
+use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::common::resolve_node;
@@ -96,7 +96,7 @@ operations! {
 
 /// Finds the node that `text` names. The registry also knows nodes that are not in the graph, such as banned nodes.
 pub(crate) async fn named(context: &ApiContext, text: &str) -> Result<NodeId, Failure> {
-    let rows = ask("registry", &context.services.peers, PeersWanted).await?;
+    let rows = context.ask(PeersWanted).await?;
     let known = resolve_node::known(&context.view(), &rows);
     match resolve_node::resolve(text, &known) {
         Err(error @ resolve_node::NodeLookupError::Nobody) => {
@@ -131,7 +131,7 @@ async fn decide(
     peer: NodeId,
     command: fn(NodeId) -> Command,
 ) -> Answer<Steered> {
-    let result = ask("registry", &context.services.decide, Decide(command(peer))).await?;
+    let result = context.ask(Decide(command(peer))).await?;
     done(&format!("cannot {verb} {}", context.view().name(&peer)), result)?;
     answer(Steered { id: Some(HexId(peer)) })
 }
@@ -142,7 +142,7 @@ pub(super) fn is_offline(context: &ApiContext, peer: NodeId) -> bool {
 }
 
 async fn ping(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer<Ping> {
-    let rows = ask("registry", &context.services.peers, PeersWanted).await?;
+    let rows = context.ask(PeersWanted).await?;
     let known = resolve_node::known(&context.view(), &rows);
     let peer =
         resolve_node::resolve(&body.who, &known).map_err(|error| Failure::who(&body.who, error))?;
@@ -161,10 +161,10 @@ async fn ping(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer
         // A firewall may have forgotten an idle connection, while other routes work.
         let detour = async {
             tokio::time::sleep(DETOUR_AFTER).await;
-            ask("topology", &context.services.trace, Trace { peer }).await
+            context.ask(Trace { peer }).await
         };
         return tokio::select! {
-            probed = ask("heartbeat", &context.services.probe, Probe { peer }) => {
+            probed = context.ask(Probe { peer }) => {
                 answer(Ping { id: HexId(peer), rtt_us: done(&what, probed?)?, hops: 1 })
             }
             Ok(Ok(walk)) = detour => routed(walk),
@@ -174,7 +174,7 @@ async fn ping(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer
             }
         };
     }
-    let traced = ask("topology", &context.services.trace, Trace { peer }).await?;
+    let traced = context.ask(Trace { peer }).await?;
     if traced.is_err() && is_offline(&context, peer) {
         let remedy = format!("{KITH} why {} shows what is known about it", peer.short());
         return Err(Failure::refused(&what, messages::Refused { why: "it is offline".into() })
@@ -203,7 +203,7 @@ async fn dial(
 ) -> Result<(NodeId, SocketAddr), Failure> {
     let within = CONNECT_WITHIN.saturating_sub(begun.elapsed());
     let host = is_host(text).then(|| text.to_owned());
-    let made = ask("registry", &context.services.connect, Connect { addrs, host, within }).await?;
+    let made = context.ask(Connect { addrs, host, within }).await?;
     let what = format!("cannot connect to {text}");
     made.map_err(|no_link| match no_link.goes_on {
         false => Failure::refused(&what, messages::Refused { why: no_link.why }),
@@ -250,7 +250,7 @@ async fn unpin(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answe
     let named = named(&context, &body.who).await;
     let free = async |label: &str| {
         let label = UnpinLabel { label: label.into() };
-        ask("registry", &context.services.unpin_label, label).await
+        context.ask(label).await
     };
     let mut freed = free(&body.who).await?;
     if freed == Ok(false) && bare(&body.who) != body.who {
@@ -258,7 +258,7 @@ async fn unpin(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answe
     }
     if freed == Ok(false) && named.is_err() {
         let wanted = PinsWanted(bare(&body.who).into());
-        let pins = ask("registry", &context.services.pins, wanted).await?;
+        let pins = context.ask(wanted).await?;
         if let [(label, _)] = pins.alike.as_slice() {
             freed = free(label).await?;
         }
@@ -266,7 +266,7 @@ async fn unpin(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answe
     match named {
         Ok(peer) => {
             let unpin = Decide(Command::Unpin(peer));
-            let unpinned = ask("registry", &context.services.decide, unpin).await?;
+            let unpinned = context.ask(unpin).await?;
             let done_so_far = match freed {
                 // Only the label was pinned, so there is no node to unpin.
                 Ok(true) => Ok(()),
@@ -304,18 +304,18 @@ async fn shout(context: web::Data<ApiContext>, body: web::Json<AskShout>) -> Ans
             format!("a shout must have 1 to {SHOUT_BYTES_MAX} bytes; this has {}", text.len());
         return Err(Failure::usage(why, "use a non-empty message within the limit"));
     }
-    let result = ask("topology", &context.services.shout, Shout { text }).await?;
+    let result = context.ask(Shout { text }).await?;
     let messages::ShoutReport { links, confirmed } = done("cannot shout", result)?;
     answer(Shouted { links, confirmed })
 }
 
 async fn reload(context: web::Data<ApiContext>) -> Answer<Reloaded> {
-    let result = ask("supervisor", &context.services.reload, messages::Reload).await?;
+    let result = context.ask(messages::Reload).await?;
     answer(done("the configuration was not reloaded", result)?.into())
 }
 
 async fn leave(context: web::Data<ApiContext>) -> Answer<Leaving> {
-    let rejoin = match ask("supervisor", &context.services.settings, SettingsWanted).await? {
+    let rejoin = match context.ask(SettingsWanted).await? {
         Ok(settings) => on_disk(move || Ok(rejoin(&settings))).await.map_err(|e| e.to_string()),
         Err(refused) => Err(refused.why),
     };
@@ -323,12 +323,12 @@ async fn leave(context: web::Data<ApiContext>) -> Answer<Leaving> {
     let rejoin =
         rejoin.inspect_err(|why| log::warn!("cannot tell whether this node will rejoin: {why}"));
     let message = Shutdown { why: "the leave command", leave: true, restart: false };
-    ask("supervisor", &context.services.shutdown, message).await?;
+    context.ask(message).await?;
     answer(Leaving { stopping: true, rejoin: rejoin.ok() })
 }
 
 async fn stop(context: web::Data<ApiContext>) -> Answer<Stopping> {
     let message = Shutdown { why: "the stop command", leave: false, restart: false };
-    ask("supervisor", &context.services.shutdown, message).await?;
+    context.ask(message).await?;
     answer(Stopping { stopping: true })
 }

@@ -18,7 +18,6 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 use super::commands::named;
 use super::tags::{filter, keyword};
-use crate::common::answers::ask;
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::events::{event, take_slot};
@@ -145,8 +144,7 @@ async fn query(
     let (sender, progress) = mpsc::unbounded_channel();
     let results =
         ResultStream { _slot: take_slot(&context)?, context, progress, started: Instant::now() };
-    ask("topology", &results.context.services.query, StartQuery { query, progress: sender })
-        .await?;
+    results.context.ask(StartQuery { query, progress: sender }).await?;
     let body = stream::unfold(results, |mut results| async move {
         let text = results.next().await?;
         Some((Ok::<_, Infallible>(Bytes::from(text)), results))

@@ -13,7 +13,7 @@ use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
 
 use super::export::ExportFormat;
 use super::tags::filter;
-use crate::common::answers::{Answer, answer, ask};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::common::resolve_node;
@@ -68,7 +68,7 @@ async fn readyz(context: web::Data<ApiContext>) -> Answer<Ready> {
     if context.drain.has_begun() {
         return Err(Failure::stopping());
     }
-    let status = ask("registry", &context.services.status, StatusWanted).await?;
+    let status = context.ask(StatusWanted).await?;
     let why = if context.facts.listen.is_empty() {
         "it is not listening for connections"
     } else if !status.joined {
@@ -132,7 +132,7 @@ struct PeersQuery {
 
 async fn peers(context: web::Data<ApiContext>, query: web::Query<PeersQuery>) -> Answer<Peers> {
     let filter = filter(query.tag.as_slice())?;
-    let rows = ask("registry", &context.services.peers, PeersWanted).await?;
+    let rows = context.ask(PeersWanted).await?;
     let view = context.view();
     let mut all = Peers::merge(&rows, &view);
     if !filter.is_empty() {
@@ -229,7 +229,7 @@ async fn path(
         ));
     };
     if query.walk == Some(Flag::Yes) && to != context.facts.id {
-        let asked = ask("topology", &context.services.trace, Trace { peer: to });
+        let asked = context.ask(Trace { peer: to });
         way.walk = Some(asked.await?.into());
     }
     answer(way)
@@ -241,7 +241,7 @@ async fn why(context: web::Data<ApiContext>, named: web::Path<Named>) -> Answer<
         // The node may have left the graph, or was never admitted. There may be evidence about such nodes, too.
         Err(_) => super::commands::named(&context, &named.who).await?,
     };
-    let evidence = ask("registry", &context.services.why, WhyWanted { peer }).await?;
+    let evidence = context.ask(WhyWanted { peer }).await?;
     let view = context.view();
     let node = view.node(&peer);
     let outdated = node.and_then(|node| {
@@ -288,6 +288,6 @@ impl utoipa::PartialSchema for Flag {
 
 async fn config(context: web::Data<ApiContext>, query: web::Query<ConfigQuery>) -> Answer<Config> {
     let with_origin = query.origin == Some(Flag::Yes);
-    let rows = ask("supervisor", &context.services.config, ConfigWanted).await?;
+    let rows = context.ask(ConfigWanted).await?;
     answer(Config::of(rows, with_origin))
 }

@@ -7,7 +7,7 @@ use kith_actors::messages::ChangeTags;
 use kith_mesh::tags::{BadTag, BadTagName, Keyword, TagFilter, Tags};
 use serde::{Deserialize, Serialize};
 
-use crate::common::answers::{Answer, answer, ask};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::operation::operations;
@@ -55,7 +55,7 @@ async fn change_tags(context: web::Data<ApiContext>, body: web::Json<AskTags>) -
 }
 
 async fn apply(context: &ApiContext, change: ChangeTags) -> Answer<OwnTags> {
-    let tags = ask("supervisor", &context.services.change_tags, change).await?;
+    let tags = context.ask(change).await?;
     let tags = tags.map_err(|why| Failure::refused("cannot change the setting tags", why))?;
     answer(OwnTags { tags: tags.into_map() })
 }

@@ -11,6 +11,7 @@ pub use courier::{Mail, bob_says};
 use kith_actors::alarms::Alarms;
 use kith_actors::hooks::Dispatcher;
 use kith_actors::messages::*;
+use kith_actors::services::Recipients;
 use kith_folders::browsing::listing::{Lister, ListingPage, Shape, merge};
 use kith_folders::replica::status::{ReplicaCommand, VerifyReport};
 use kith_folders::restore::{RestoreOptions, RestoreReport, Versions};
@@ -412,81 +413,10 @@ pub fn rows() -> Vec<PeerRow> {
 }
 
 pub fn services(fake: &Fake) -> Services {
-    let addr = fake.clone().start();
+    let all = &fake.clone().start();
     Services {
-        peers: addr.clone().recipient(),
-        status: addr.clone().recipient(),
-        why: addr.clone().recipient(),
-        pins: addr.clone().recipient(),
-        connect: addr.clone().recipient(),
-        decide: addr.clone().recipient(),
-        unpin_label: addr.clone().recipient(),
-        members: addr.clone().recipient(),
-        change_members: addr.clone().recipient(),
-        pending_restart: addr.clone().recipient(),
-        probe: addr.clone().recipient(),
-        trace: addr.clone().recipient(),
-        shout: addr.clone().recipient(),
-        topology: addr.clone().recipient(),
-        query: addr.clone().recipient(),
-        share: addr.clone().recipient(),
-        get_file: addr.clone().recipient(),
-        stop_transfer: addr.clone().recipient(),
-        clear_transfers: addr.clone().recipient(),
-        forget: addr.clone().recipient(),
-        files_sent: addr.clone().recipient(),
-        decline_files: addr.clone().recipient(),
-        inbox_read: addr.clone().recipient(),
-        deliveries: addr.clone().recipient(),
-        push: addr.clone().recipient(),
-        letters: addr.clone().recipient(),
-        letter: addr.clone().recipient(),
-        conversation: addr.clone().recipient(),
-        find_letters: addr.clone().recipient(),
-        delete_letters: addr.clone().recipient(),
-        pull: addr.clone().recipient(),
-        acknowledge: addr.clone().recipient(),
-        relays: addr.clone().recipient(),
-        figures: addr.clone().recipient(),
-        open_port: addr.clone().recipient(),
-        open_forward: addr.clone().recipient(),
-        close_forward: addr.clone().recipient(),
-        add_offer: addr.clone().recipient(),
-        stop_offer: addr.clone().recipient(),
-        forwards: addr.clone().recipient(),
-        web_ui: addr.clone().recipient(),
-        add_folder: addr.clone().recipient(),
-        leave_folder: addr.clone().recipient(),
-        plan_sharing: addr.clone().recipient(),
-        change_sharing: addr.clone().recipient(),
-        folder_offers: addr.clone().recipient(),
-        accept_folder: addr.clone().recipient(),
-        restore_file: addr.clone().recipient(),
-        conflict: addr.clone().recipient(),
-        resolve_conflict: addr.clone().recipient(),
-        folders: addr.clone().recipient(),
-        control_folder: addr.clone().recipient(),
-        control_replica: addr.clone().recipient(),
-        hosted: addr.clone().recipient(),
-        change_hosting: addr.clone().recipient(),
-        folder_versions: addr.clone().recipient(),
-        list_folder: addr.clone().recipient(),
-        find_path: addr.clone().recipient(),
-        read_part: addr.clone().recipient(),
-        free_path: addr.clone().recipient(),
-        select_paths: addr.clone().recipient(),
-        explain_path: addr.clone().recipient(),
-        folder_log: addr.clone().recipient(),
-        leftovers: addr.clone().recipient(),
-        flush_folders: addr.clone().recipient(),
-        config: addr.clone().recipient(),
-        reload: addr.clone().recipient(),
-        settings: addr.clone().recipient(),
-        change_setting: addr.clone().recipient(),
-        change_tags: addr.clone().recipient(),
-        refresh_router_port: addr.clone().recipient(),
+        recipients: Recipients::new(all, all, all, all, all, all, all, all, all),
         hooks: Dispatcher::new(fake.view.subscribe(), Alarms::default(), None),
-        shutdown: addr.recipient(),
     }
 }
 

@@ -8,7 +8,7 @@ use crate::files::deliveries::TicketCache;
 #[actix::test]
 async fn a_conversation_is_searched_from_its_start_again_only_after_a_deletion() {
     let fake = Fake::default();
-    let services = services(&fake);
+    let context = context(services(&fake), &Drain::default());
     let cache = TicketCache::default();
     let send = |seed: u8, name: &str| {
         let ticket = Ticket { bytes: 5, ..Ticket::from(samples::file(seed)) };
@@ -16,7 +16,7 @@ async fn a_conversation_is_searched_from_its_start_again_only_after_a_deletion()
     };
     let names_and_searches = async || {
         let received = fake.mail.came.lock().unwrap().len() as u64;
-        let tickets = cache.tickets_from(&services, id(2), received, 0).await.unwrap();
+        let tickets = cache.tickets_from(&context, id(2), received, 0).await.unwrap();
         let names: Vec<String> = tickets.into_iter().map(|sent| sent.name).collect();
         let asked = fake.asked.lock().unwrap();
         (names.join(" "), asked.iter().filter(|asked| asked.ends_with(" 0 1000")).count())

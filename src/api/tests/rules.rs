@@ -207,8 +207,8 @@ impl Handler<PeersWanted> for Deaf {
 async fn an_actor_that_is_deaf_or_gone_gives_a_clear_error() {
     let deaf: Addr<Deaf> = Deaf.start();
     let mut services = services(&Fake::default());
-    services.status = deaf.clone().recipient();
-    services.peers = deaf.clone().recipient();
+    *services.recipients.as_mut() = deaf.clone().recipient::<StatusWanted>();
+    *services.recipients.as_mut() = deaf.clone().recipient::<PeersWanted>();
     let app = init_service(app(context(services, &Drain::default()))).await;
     let (status, body) = call(&app, request(Method::GET, "/api/v1/status").to_request()).await;
     assert_eq!(status, 503);

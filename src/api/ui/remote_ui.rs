@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use self::client::RemoteError;
 use super::session::save_or_warn;
 use super::sessions::{KEY_LIFE, SESSION_LINK};
-use crate::common::answers::{Answer, answer, ask};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::http::access::grant_of;
@@ -222,7 +222,7 @@ async fn manage(
     request: WebUiAccess,
     what: &str,
 ) -> Result<Vec<NodeId>, Failure> {
-    let nodes = ask("forwarder", &context.services.web_ui, request).await?;
+    let nodes = context.ask(request).await?;
     nodes.map_err(|refused| Failure::refused(what, refused))
 }
 

@@ -8,7 +8,6 @@ use kith_pieces::deliveries::{HoldingState, InboxTicket};
 use tokio::time::{sleep, timeout};
 
 use super::incoming::recent_tickets;
-use crate::common::answers::ask;
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::members;
@@ -46,7 +45,7 @@ async fn read_inbox(context: &ApiContext) -> Result<(), Failure> {
             access.roster.is_some() && access.permits(&sent.from) && !access.is_replica(&sent.from);
         (sent.key(), InboxTicket { ticket: sent.ticket, received_ms: sent.received_ms, is_trusted })
     });
-    ask("exchange", &context.services.inbox_read, InboxRead(tickets.collect())).await
+    context.ask(InboxRead(tickets.collect())).await
 }
 
 /// What the holding area of a device has done with a file.

@@ -15,7 +15,6 @@ use kith_store::unix_ms;
 
 use super::tickets::{SentTicket, UNREADABLE};
 use super::{OtherEnds, holding};
-use crate::common::answers::ask;
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::messages::letters::done;
@@ -114,15 +113,14 @@ pub(super) async fn recent_tickets(
     context: &ApiContext,
     with: Option<NodeId>,
 ) -> Result<Vec<SentTicket>, Failure> {
-    let services = &context.services;
     let since_ms = unix_ms().saturating_sub(LISTED_MS);
-    let listed = ask("courier", &services.letters, LettersWanted { with, limit: 1 }).await?;
+    let listed = context.ask(LettersWanted { with, limit: 1 }).await?;
     let conversations = done(UNREADABLE, listed)?.conversations;
     let recent = conversations.iter().filter(|with| with.received > 0 && with.last_ms >= since_ms);
     let mut tickets = Vec::new();
     for talk in recent {
         tickets.extend(
-            context.tickets.tickets_from(services, talk.with, talk.received, since_ms).await?,
+            context.tickets.tickets_from(context, talk.with, talk.received, since_ms).await?,
         );
     }
     tickets.sort_by_key(|sent| sent.received_ms);

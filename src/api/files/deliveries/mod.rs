@@ -25,7 +25,7 @@ pub(crate) use self::holding::follow_inbox;
 pub(crate) use self::sent::{note_sent, recently_sent, ticketed_files};
 pub(crate) use self::tickets::TicketCache;
 use super::pieces::{check_wait, download, parse_ticket};
-use crate::common::answers::{Answer, answer, ask};
+use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::common::local_path::absolute;
@@ -96,7 +96,7 @@ async fn deliveries(
 }
 
 async fn list(context: &ApiContext, which: DeliveryFilter) -> Result<Deliveries, Failure> {
-    let report = ask("exchange", &context.services.deliveries, DeliveriesWanted(which)).await?;
+    let report = context.ask(DeliveriesWanted(which)).await?;
     let sent = sent::list(context, &report.rows).await?;
     let incoming = match which {
         // An id is unique only among the messages of one sender.
@@ -161,9 +161,7 @@ async fn receive_file(
     let wanted = DeliveriesWanted(DeliveryFilter { with: Some(from.0), message: Some(message.0) });
     let is_held =
         |(row, _): &(DeliveryRow, u64)| row.key.file == ticket.file && row.record.is_held();
-    if sender.removed
-        && !ask("exchange", &context.services.deliveries, wanted).await?.rows.iter().any(is_held)
-    {
+    if sender.removed && !context.ask(wanted).await?.rows.iter().any(is_held) {
         let refused = Refused { why: sender.was_removed() };
         return Err(Failure::refused("cannot receive the file", refused));
     }
@@ -180,7 +178,7 @@ pub(crate) async fn note_deleted(context: &ApiContext, which: &Deleting) -> Resu
             .collect(),
     };
     for message in declined {
-        ask("exchange", &context.services.decline_files, message).await?;
+        context.ask(message).await?;
     }
     Ok(())
 }

@@ -14,7 +14,6 @@ use kith_pieces::deliveries::{
 use kith_pieces::ticket::Ticket;
 
 use super::{OtherEnd, OtherEnds, holding};
-use crate::common::answers::ask;
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::messages::letters::done;
@@ -39,7 +38,7 @@ pub(crate) async fn note_sent(
         return None;
     }
     let sent = FilesSent { to: letter.reader, message: letter.id, files };
-    let why = match ask("exchange", &context.services.files_sent, sent).await {
+    let why = match context.ask(sent).await {
         Ok(saved) => saved.err()?.why,
         Err(_) => "the daemon is busy or restarting".into(),
     };
@@ -49,7 +48,7 @@ pub(crate) async fn note_sent(
 /// The sent files that are waiting or transferring, and the latest others.
 pub(crate) async fn recently_sent(context: &ApiContext) -> Result<Vec<Delivery>, Failure> {
     let wanted = DeliveriesWanted(DeliveryFilter::default());
-    let report = ask("exchange", &context.services.deliveries, wanted).await?;
+    let report = context.ask(wanted).await?;
     let mut sent = list(context, &report.rows).await?;
     let mut over = sent.iter().filter(|file| file.state.is_over()).count();
     sent.retain(|file| {
@@ -84,7 +83,7 @@ pub(super) async fn list(
             }
             DeliveryState::Waiting => {
                 if let Entry::Vacant(entry) = letters.entry(message) {
-                    let found = ask("courier", &context.services.letter, LetterWanted(message));
+                    let found = context.ask(LetterWanted(message));
                     entry.insert(done("cannot read a sent message", found.await?)?);
                 }
                 why_waiting(letters.get(&message).and_then(Option::as_ref), &to)

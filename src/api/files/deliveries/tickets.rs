@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kith_actors::messages::Pull;
-use kith_actors::services::Services;
 use kith_mail::LetterId;
 use kith_mail::rows::InLetter;
 use kith_mesh::NodeId;
@@ -12,7 +11,7 @@ use kith_pieces::ticket::Ticket;
 use kith_text::size;
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::common::answers::ask;
+use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::messages::letters::{INBOX_BYTES, done};
 
@@ -60,16 +59,16 @@ struct Search {
 impl Search {
     /// Searches the messages that have come since. Returns false if the last one that was searched
     /// has changed: it is deleted, a ban hides it, or its sender is no stranger any more.
-    async fn advance(&mut self, services: &Services, from: NodeId) -> Result<bool, Failure> {
+    async fn advance(&mut self, context: &ApiContext, from: NodeId) -> Result<bool, Failure> {
         if let Some(newest) = self.newest {
-            let last = read(services, from, newest.saturating_sub(1), 1).await?;
+            let last = read(context, from, newest.saturating_sub(1), 1).await?;
             if last.first().is_none_or(|last| (last.seq, last.request) != (newest, self.is_request))
             {
                 return Ok(false);
             }
         }
         loop {
-            let page = read(services, from, self.newest.unwrap_or(0), PAGE_MESSAGES).await?;
+            let page = read(context, from, self.newest.unwrap_or(0), PAGE_MESSAGES).await?;
             let Some(last) = page.last() else { return Ok(true) };
             self.newest = Some(last.seq);
             self.is_request = last.request;
@@ -88,7 +87,7 @@ impl TicketCache {
     /// are left out. `received`: the present number of messages from that node.
     pub async fn tickets_from(
         &self,
-        services: &Services,
+        context: &ApiContext,
         from: NodeId,
         received: u64,
         since_ms: u64,
@@ -96,9 +95,9 @@ impl TicketCache {
         let mut search = self.searches().get(&from).cloned().unwrap_or_default();
         // Sequence numbers are never reused, so only a deletion or a race gives another count.
         let was_searched = search.newest.is_some();
-        if !search.advance(services, from).await? || was_searched && search.messages != received {
+        if !search.advance(context, from).await? || was_searched && search.messages != received {
             search = Search::default();
-            search.advance(services, from).await?;
+            search.advance(context, from).await?;
         }
         let recent = search.tickets.iter().filter(|sent| sent.received_ms >= since_ms);
         let recent = recent.cloned().collect();
@@ -117,13 +116,13 @@ impl TicketCache {
 
 /// The messages from a node after a sequence number, oldest first.
 async fn read(
-    services: &Services,
+    context: &ApiContext,
     from: NodeId,
     after: u64,
     limit: usize,
 ) -> Result<Vec<InLetter>, Failure> {
     let pull = Pull { with: Some(from), peek: true, after, limit, bytes_max: INBOX_BYTES };
-    Ok(done(UNREADABLE, ask("courier", &services.pull, pull).await?)?.letters)
+    Ok(done(UNREADABLE, context.ask(pull).await?)?.letters)
 }
 
 /// The tickets in a message, one for each file.

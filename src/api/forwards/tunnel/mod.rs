@@ -18,7 +18,6 @@ use kith_streams::forward_spec::node_and_port;
 use serde::Deserialize;
 
 use self::frames::{FRAMED, TunnelFrame};
-use crate::common::answers::ask;
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::peers::commands::named;
@@ -49,7 +48,7 @@ async fn tunnel(
     let who = context.name_of(who);
     let refused = |why| Failure::refused(&format!("cannot reach port {port} of {who}"), why);
     let open = OpenPort { to, port, probe: false };
-    let opened = ask("forwarder", &context.services.open_port, open).await?;
+    let opened = context.ask(open).await?;
     let (sender, mut receiver) = opened.map_err(refused)?;
     let mut response = HttpResponse::SwitchingProtocols();
     if options.framed {

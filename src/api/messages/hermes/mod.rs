@@ -20,7 +20,6 @@ use self::connection::TextConnection;
 use self::protocol::{BadTextRequest, TextRequest};
 use super::correspondents::connected_ip;
 use super::letters::{self, INBOX_BYTES, done};
-use crate::common::answers::ask;
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::requests::AskPush;
@@ -107,11 +106,10 @@ async fn handle(
 
 /// Sends the unread messages, if there are any, and returns their number. They stay unread unless the client reads all.
 async fn pull(connection: &mut TextConnection, context: &ApiContext) -> Result<usize, HermesError> {
-    let rows = ask("registry", &context.services.peers, PeersWanted).await?;
+    let rows = context.ask(PeersWanted).await?;
     let wanted =
         Pull { with: None, peek: false, after: 0, limit: MESSAGES_MAX, bytes_max: INBOX_BYTES };
-    let pulled =
-        done("cannot read the inbox", ask("courier", &context.services.pull, wanted).await?)?;
+    let pulled = done("cannot read the inbox", context.ask(wanted).await?)?;
     let messages = in_written_order(pulled.letters, |message| Some((message.from, message.order)));
     if messages.is_empty() {
         return Ok(0);
@@ -123,10 +121,7 @@ async fn pull(connection: &mut TextConnection, context: &ApiContext) -> Result<u
     }
     connection.deliver(&lines).await?;
     let read = Acknowledge(messages.iter().map(|message| (message.from, message.id)).collect());
-    done(
-        "cannot mark the messages as read",
-        ask("courier", &context.services.acknowledge, read).await?,
-    )?;
+    done("cannot mark the messages as read", context.ask(read).await?)?;
     Ok(messages.len())
 }
 

@@ -16,7 +16,6 @@ use kith_streams::forwarder::{NOT_GRANTED, WEB_UI_PORT};
 use kith_text::device_argument;
 use kith_text::program::{KITH, PROGRAM};
 
-use crate::common::answers::ask;
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::ui::sessions::{HOST_HEADER, RUN_HEADER};
@@ -88,7 +87,7 @@ where
     let request = request.header(HOST, "localhost").header(CONNECTION, "close").body(body);
     let request = request.map_err(RemoteError::http)?;
     let open = OpenPort { to: node, port: WEB_UI_PORT, probe: false };
-    let opened = ask("forwarder", &context.services.open_port, open).await;
+    let opened = context.ask(open).await;
     let (sender, mut receiver) =
         opened.map_err(RemoteError::Local)?.map_err(|refused| RemoteError::Http(refused.why))?;
     receiver.established().await.map_err(RemoteError::of_tunnel)?;

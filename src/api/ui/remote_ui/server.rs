@@ -32,7 +32,7 @@ struct MemberStream {
 /// Serves connections until the Forwarder ends. Dropping the future resets them.
 pub(crate) async fn serve(context: web::Data<ApiContext>) {
     let (queue, mut connections) = mpsc::channel(BACKLOG);
-    if let Err(error) = context.services.web_ui.send(WebUiAccess::Serve(queue)).await {
+    if let Err(error) = context.send(WebUiAccess::Serve(queue)).await {
         return log::error!("other nodes cannot open the web UI: {error}");
     }
     // Most nodes grant nothing, and need no second copy of the application.
