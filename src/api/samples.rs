@@ -411,6 +411,7 @@ pub fn folder() -> ShownFolder {
     };
     ShownFolder {
         shares: Vec::new(),
+        is_on_replica: false,
         name: "notes".into(),
         path: "/srv/notes".into(),
         row,

@@ -99,7 +99,8 @@ pub fn find(flags: &Flags) -> Result<Daemon, CliError> {
         // The daemon may run with another state directory than `dir`, such as one created by version 0.1.0.
         let mut linked = known_by.map(|path| runtime::linked(Some(&path))).unwrap_or_default();
         linked.retain(|to| *to != dir);
-        return or_linked(at(&dir, &start), &linked, &start);
+        let found = or_linked(at(&dir, &start), &linked, &start);
+        return found.map_err(|error| no_such_profile(flags, &dir).unwrap_or(error));
     }
     if let Some(dir) = named_state() {
         let start = format!("{} -s {}", typed(), in_shell(format!("state.dir={}", dir.display())));
@@ -168,6 +169,18 @@ fn start_advice(flags: &Flags, dir: &Path) -> String {
     } else {
         start_line(flags)
     }
+}
+
+/// The error for a profile that is none of the user's. Advice to start it would turn a typing
+/// mistake into a node without a secret.
+fn no_such_profile(flags: &Flags, dir: &Path) -> Option<CliError> {
+    let name = flags.profile.as_ref().filter(|_| flags.config.is_none() && !dir.exists())?;
+    let all = profiles();
+    if all.is_empty() || all.contains(name) {
+        return None;
+    }
+    let remedy = format!("name one of yours: {}", Vec::from_iter(all).join(", "));
+    Some(CliError::new(Exit::NoDaemon, NOT_RUNNING, format!("you have no profile {name}"), &remedy))
 }
 
 /// The error when no flag names a node and the user's own is not running.

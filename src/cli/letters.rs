@@ -138,7 +138,7 @@ pub(super) fn push_to(client: &Client, args: &PushArgs, body: Vec<u8>) -> Result
         ttl_s: args.ttl,
         id: args.id.clone(),
     };
-    let names = recipients::checked(client, &args.to)?;
+    let names = recipients::checked(client, &args.to, true)?;
     let is_list = names.len() > 1;
     if is_list && args.wait {
         interrupt::says(|| {

@@ -69,7 +69,7 @@ pub fn send(flags: &Flags, args: &SendArgs) -> Result<(), CliError> {
     let mut paths =
         paths.iter().map(|path| files::existing(path)).collect::<Result<Vec<_>, _>>()?;
     let client = Client::to(daemon::find(flags)?);
-    let names = recipients::checked(&client, &args.to)?;
+    let names = recipients::checked(&client, &args.to, args.plain)?;
     if pipes > 0 {
         // A pipe cannot be read again after a mistyped name.
         names.iter().try_for_each(|name| recipients::look_up(&client, name).map(drop))?;

@@ -2,6 +2,8 @@
 
 use std::str::FromStr;
 
+use kith_folders::replica::code::{BadCode, CHARACTERS, RecoveryCode};
+
 /// A code is joined from at most this many parts. The longest invitation has 78 lines of 40 characters.
 const PARTS_MAX: usize = 100;
 /// Maximum length of a text that is searched.
@@ -11,6 +13,12 @@ pub const PASTED_BYTES_MAX: usize = 64 << 10;
 pub trait PastedCode: FromStr + PartialEq {
     /// How every code of this kind begins, in lower case.
     const PREFIX: &str;
+
+    /// How far a text with this error is from a whole code. The nearest guess at where a damaged
+    /// code ends gives the diagnosis.
+    fn distance(_error: &Self::Err) -> usize {
+        0
+    }
 }
 
 /// Why a text does not contain exactly one code.
@@ -54,7 +62,7 @@ pub fn find_all<T: PastedCode>(text: &str) -> Result<Vec<T>, T::Err> {
             match letters[start..*end].parse() {
                 Ok(code) if found.contains(&code) => {}
                 Ok(code) => found.push(code),
-                Err(error) => damage = damage.or(Some(error)),
+                Err(error) => damage = damage.into_iter().chain([error]).min_by_key(T::distance),
             }
         }
     }
@@ -66,8 +74,12 @@ pub fn find_all<T: PastedCode>(text: &str) -> Result<Vec<T>, T::Err> {
     }
 }
 
-impl PastedCode for kith_folders::replica::code::RecoveryCode {
+impl PastedCode for RecoveryCode {
     const PREFIX: &str = "kithreplica";
+
+    fn distance(error: &BadCode) -> usize {
+        if let BadCode::Length(length) = error { length.abs_diff(CHARACTERS) } else { 0 }
+    }
 }
 
 impl PastedCode for kith_members::OwnerKey {
@@ -112,6 +124,26 @@ mod tests {
         let reply = |quoted: &OwnerKey| format!("Use {}\n\n> {}", one.code(), quoted.code());
         assert_eq!(find(&reply(&one)), Ok(one.clone()));
         assert_eq!(find::<OwnerKey>(&reply(&other)), Err(PasteError::Several));
+    }
+
+    #[test]
+    fn a_mistyped_backup_code_gets_the_same_diagnosis_with_words_after_it() {
+        let code = RecoveryCode::new(&kith_folders::FolderKey::Write([1; 32]), [2; 32]).to_string();
+        let (start, end) = code.split_at(20);
+        for (typed, error) in [
+            (
+                format!("{start}{}{}", if end.starts_with('a') { 'b' } else { 'a' }, &end[1..]),
+                BadCode::Mistyped,
+            ),
+            (format!("{start}{}", &end[1..]), BadCode::Length(CHARACTERS - 1)),
+        ] {
+            for text in
+                [format!("{typed} (papers, printed in May)"), typed.replace('-', " "), typed]
+            {
+                let found = find::<RecoveryCode>(&text);
+                assert_eq!(found, Err(PasteError::Invalid(error.clone())), "{text}");
+            }
+        }
     }
 
     #[test]

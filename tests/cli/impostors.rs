@@ -147,6 +147,9 @@ fn a_stopped_node_is_replaced_by_no_other_profile_and_no_temporary_node() {
         );
     };
     assert_stopped();
+    let done = run(home, &["-p", "hmoe", "offer", "7000"]);
+    assert!(done.code == Some(3) && done.stderr.contains("no profile hmoe"), "{done:?}");
+    assert!(done.stderr.contains("yours: home") && !done.stderr.contains("start it"), "{done:?}");
 
     let _club = node("club").at(temporary.home.clone()).in_memory().arg("-p").arg("club").spawn();
     wait_until("club runs", || run(home, &["-p", "club", "status"]).code == Some(0));

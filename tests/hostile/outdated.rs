@@ -109,5 +109,10 @@ async fn status_and_why_name_an_offline_device_whose_last_card_is_outdated() {
     let names_it = |line: &str| line.contains("attic") && line.contains(says);
     wait_or_say("status names it", || status().lines().any(names_it), status);
     assert!(desk.tell(&["why", "attic", "--json"]).contains(says));
+    std::fs::write(desk.home.path().join("plan.txt"), "text").unwrap();
+    for command in ["ping attic", "forward - attic:22", "send plan.txt --to attic"] {
+        let done = desk.ask(&Vec::from_iter(command.split(' ')));
+        assert!(format!("{done:?}").contains("until it is upgraded"), "{command}: {done:?}");
+    }
     assert!(!desk.tell(&["why", "laptop", "--json"]).contains("upgrade"));
 }

@@ -240,6 +240,7 @@ impl Handler<FoldersWanted> for Folders {
                 unselected,
                 unsaved: self.store.save_error(),
                 shares: self.core.shares(&id),
+                is_on_replica: self.core.is_on_replica(),
                 name: folder.name,
                 row,
             }

@@ -267,7 +267,11 @@ impl Forwarder {
     /// Why no link to a node came up.
     pub(super) fn explain_no_link(&self, peer: &NodeId, relay: Option<String>) -> String {
         let name = self.name(peer);
-        let state = self.ports.view.borrow().node(peer).map(|node| node.state);
+        let view = self.ports.view.borrow().clone();
+        if let Some(why) = view.needs_upgrade(peer) {
+            return why;
+        }
+        let state = view.node(peer).map(|node| node.state);
         match (state, relay) {
             (Some(NodeState::Alive | NodeState::Suspect), Some(relay)) => {
                 format!("no direct connection to {name}, and {relay}")

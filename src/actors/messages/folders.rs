@@ -222,6 +222,8 @@ pub struct ShownFolder {
     pub unsaved: Option<String>,
     /// The nodes to which it is offered, and those that are excluded from it.
     pub shares: Vec<ShareRow>,
+    /// Whether this device is an encrypted replica of another folder.
+    pub is_on_replica: bool,
 }
 
 impl ShownFolder {

@@ -16,7 +16,7 @@ use kith_mesh::view::View;
 use super::copies::FolderCopy;
 use super::git::{diverged, stranded};
 use super::hosting::hosted;
-use super::notices::{doubts, notices, unanswered};
+use super::notices::{doubts, notices, silences, unanswered};
 use super::offers::offers;
 use super::roster::OfferState;
 use super::shapes::{
@@ -72,7 +72,7 @@ pub(crate) fn described(shown: ShownFolder, view: &View) -> Folder {
     let received = FolderCopy::of(row.received(), row.now_ms, view);
     let members = row.members.iter().map(|member| progress(member, &row, view)).collect();
     let safety = FolderSafety::of(&row);
-    let doubts = doubts(&row, view);
+    let doubts = [doubts(&row, view), silences(&row, shown.is_on_replica, view)].concat();
     let waiting: Vec<String> = row.troubles.iter().map(with_reason).collect();
     let mut folder = Folder {
         name: shown.name,

@@ -12,6 +12,7 @@ use kith_folders::replica::status::ReplicaTrouble;
 use kith_folders::sharing::directory_name;
 use kith_folders::status::{Action, Polling, Presence, StopReason};
 use kith_health::advice;
+use kith_mesh::NodeId;
 use kith_mesh::view::View;
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::{ITEMS_NAMED, first_few, in_shell, quantity};
@@ -306,6 +307,24 @@ pub(super) fn doubts(row: &FolderRow, view: &View) -> Vec<FolderNotice> {
     });
     let texts = own.chain(others).chain(unread).map(|reason| reason.describe(&|id| view.name(&id)));
     texts.map(|text| FolderNotice::info(NoticeKind::Incomplete, text, Vec::new())).collect()
+}
+
+/// Why members do not answer, where that has another cause than that they are off.
+pub(super) fn silences(row: &FolderRow, is_on_replica: bool, view: &View) -> Vec<FolderNotice> {
+    let refusal = |id: &NodeId| {
+        let is_online = view.node(id).is_some_and(|node| node.state.is_online());
+        (is_on_replica && is_online).then(|| {
+            format!(
+                "{} is online, but syncs with this encrypted replica only after {KITH} folder share --plain there",
+                view.name(id)
+            )
+        })
+    };
+    let silent = row.members.iter().filter(|member| member.presence == Presence::Offline);
+    silent
+        .filter_map(|member| view.needs_upgrade(&member.id).or_else(|| refusal(&member.id)))
+        .map(|text| FolderNotice::info(NoticeKind::Incomplete, text, Vec::new()))
+        .collect()
 }
 
 /// The kind of a problem, and its remedies.

@@ -43,6 +43,9 @@ pub struct Member {
     /// The node whose place it has taken; absent if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<HexId>,
+    /// Whether it is an encrypted replica of a folder; absent if it is not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub replica: bool,
     /// Whether it is online.
     pub online: bool,
     /// When it was last online; null if this node has never seen it.
@@ -221,6 +224,7 @@ impl Member {
             has_owner_key: row.has_owner_key,
             invited_by: row.invited_by.map(|id| name(report, &id)),
             replaces: row.replaces.map(HexId),
+            replica: report.access.is_replica(&row.id),
             online: row.online,
             last_contact_ms: seen.map(|contact| contact.seen_ms),
             version: seen.map(|contact| contact.version.to_string()),

@@ -177,8 +177,8 @@ async fn ping(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer
     let traced = context.ask(Trace { peer }).await?;
     if traced.is_err() && is_offline(&context, peer) {
         let remedy = format!("{KITH} why {} shows what is known about it", peer.short());
-        return Err(Failure::refused(&what, messages::Refused { why: "it is offline".into() })
-            .trying(remedy));
+        let why = context.view().needs_upgrade(&peer).unwrap_or_else(|| "it is offline".into());
+        return Err(Failure::refused(&what, messages::Refused { why }).trying(remedy));
     }
     routed(done(&what, traced)?)
 }

@@ -357,6 +357,24 @@ async fn the_log_of_all_folders_does_not_rely_on_paths_that_a_move_changes() {
 }
 
 #[test]
+fn a_member_that_needs_the_upgrade_is_named() {
+    let mut shown = samples::folder();
+    shown.row.members[0].presence = kith_folders::status::Presence::Offline;
+    let mut view = samples::view();
+    view.nodes[1].state = kith_mesh::view::NodeState::Failed;
+    let names_it = |view: &kith_mesh::view::View| {
+        let notices = crate::folders::described(shown.clone(), view).notices;
+        notices
+            .iter()
+            .any(|notice| notice.text.contains("bob is out of reach until it is upgraded"))
+    };
+    assert!(!names_it(&view));
+    let tags = kith_base::wire::bounded::Text::first_of("v=0.6.0");
+    std::sync::Arc::make_mut(&mut view.nodes[1].card).tags = tags;
+    assert!(names_it(&view));
+}
+
+#[test]
 fn the_first_notices_are_the_problems_and_have_advice() {
     let mut problems = Vec::new();
     let folder = samples::described_folder(|shown| {

@@ -14,12 +14,17 @@ const NAMES_MAX: usize = 64;
 const NOTHING_SENT: &str = "nothing was sent";
 const LEAVE_OUT: &str = "leave it out of the recipients";
 
-/// One name for each device in `to`. Fails if a name in a list is wrong; a single name is checked when it is used.
-pub fn checked<'a>(client: &Client, to: &'a str) -> Result<Vec<&'a str>, CliError> {
+/// One name for each device in `to`. Fails if a name in a list is wrong, or is an encrypted replica without
+/// `allows_replicas`; a single name is checked when it is used.
+pub fn checked<'a>(
+    client: &Client,
+    to: &'a str,
+    allows_replicas: bool,
+) -> Result<Vec<&'a str>, CliError> {
     if !bare(to).contains(',') {
         return Ok(vec![to]);
     }
-    split(to).and_then(|names| distinct(client, names)).or_else(|error| {
+    split(to).and_then(|names| distinct(client, names, allows_replicas)).or_else(|error| {
         // Without a member list, a name may contain a comma. The list counts first, so such a name cannot capture it.
         if is_name(client, to) { Ok(vec![to]) } else { Err(error) }
     })
@@ -52,7 +57,11 @@ fn split(list: &str) -> Result<Vec<&str>, CliError> {
     Ok(names)
 }
 
-fn distinct<'a>(client: &Client, names: Vec<&'a str>) -> Result<Vec<&'a str>, CliError> {
+fn distinct<'a>(
+    client: &Client,
+    names: Vec<&'a str>,
+    allows_replicas: bool,
+) -> Result<Vec<&'a str>, CliError> {
     let list = client.call(&op::list_members())?;
     let mut seen = BTreeSet::new();
     let mut distinct = Vec::new();
@@ -65,7 +74,13 @@ fn distinct<'a>(client: &Client, names: Vec<&'a str>) -> Result<Vec<&'a str>, Cl
                 LEAVE_OUT,
             ));
         }
-        if list.members.iter().any(|member| member.id == id && member.role == ListRole::Removed) {
+        let member = list.members.iter().find(|member| member.id == id);
+        if member.is_some_and(|member| member.replica && !allows_replicas) {
+            let why = format!("{name} is an encrypted replica, and could read the files");
+            let remedy = format!("{LEAVE_OUT}, or add --plain");
+            return Err(CliError::new(Exit::Failed, NOTHING_SENT, why, &remedy));
+        }
+        if member.is_some_and(|member| member.role == ListRole::Removed) {
             let why = format!("{name} was removed from the network");
             return Err(CliError::new(Exit::Failed, NOTHING_SENT, why, LEAVE_OUT));
         }

@@ -213,7 +213,9 @@ fn lacks_holders(t: &Transfer) -> bool {
 pub fn standing(t: &Transfer) -> String {
     match t.phase {
         TransferPhase::Waiting => "queued".into(),
-        TransferPhase::Seeking if lacks_holders(t) => "the sender is unavailable; waiting".into(),
+        TransferPhase::Seeking if lacks_holders(t) => {
+            t.problem.as_deref().map_or("the sender is unavailable".into(), sentence) + "; waiting"
+        }
         TransferPhase::Seeking => "looking for devices that have it".into(),
         TransferPhase::Fetching if lacks_holders(t) => {
             let problem = t.problem.as_deref().map(|problem| format!("; {}", sentence(problem)));

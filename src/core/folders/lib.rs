@@ -240,6 +240,11 @@ impl Folders {
         *id != self.home.me && self.access.is_replica(id)
     }
 
+    /// Whether this node is an encrypted replica of any folder.
+    pub fn is_on_replica(&self) -> bool {
+        self.access.is_replica(&self.home.me)
+    }
+
     /// Runs a function on the offers.
     fn on_sharing<T>(
         &mut self,

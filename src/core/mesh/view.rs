@@ -104,6 +104,17 @@ impl View {
         View { me: NodeId([0; 32]), nodes, former, links, changed_ms: 0 }
     }
 
+    /// Says that a node is out of reach until it is upgraded, if its last card shows that.
+    pub fn needs_upgrade(&self, id: &NodeId) -> Option<String> {
+        let why = self.node(id)?.outdated_version()?;
+        Some(format!("{} is out of reach until it is upgraded: {why}", self.name(id)))
+    }
+
+    /// Says why a node that is not online cannot be reached.
+    pub fn absence(&self, id: &NodeId) -> String {
+        self.needs_upgrade(id).unwrap_or_else(|| format!("{} is offline", self.name(id)))
+    }
+
     /// With a member list, leaves out other nodes and replaces each label with the name on the list.
     pub fn of_members(mut self, access: &Access) -> View {
         let me = self.me;

@@ -14,13 +14,13 @@ fn a_replica_gets_a_file_only_on_purpose_also_after_a_restart() {
     desk.stop();
     desk.start();
     lap.node().tell(&["get", ticket.trim(), "--out", "got"]);
-    assert_eq!(
-        vps.node().ask(&["get", ticket.trim(), "--out", "got", "--timeout", "3"]).code,
-        Some(4)
-    );
+    let done = vps.node().ask(&["get", ticket.trim(), "--out", "got", "--timeout", "3"]);
+    assert!(done.code == Some(4) && done.stderr.contains("sent to it with --plain"), "{done:?}");
     assert_refused(desk.node().ask(&["send", "public", "--to", "vps", "--plain"]), "is public");
 
     assert_refused(desk.node().ask(&["send", "private", "--to", "vps"]), "--plain");
+    assert_refused(desk.node().ask(&["send", "private", "--to", "lap,vps"]), "nothing was sent");
+    assert_eq!(desk.node().json("transfers")["sent"], serde_json::json!([]));
     desk.node().tell(&["send", "private", "--to", "vps", "--plain"]);
     crate::common::wait_until("the replica has the file", || {
         vps.node().ask(&["receive", "--out", "."]);

@@ -176,6 +176,23 @@ fn a_replica_gets_another_folder_in_plain_text_only_on_purpose() {
 
 #[test]
 #[ignore = "full: slow"]
+fn a_replica_that_has_only_a_ticket_is_told_why_the_folder_does_not_come() {
+    let [desk, vps] = replicated(["desk", "vps"], &[]);
+    desk.sh("mkdir photos; echo sun > photos/a");
+    desk.folder(&["add", "photos"]);
+    vps.folder(&["join", desk.folder(&["ticket", "photos"]).trim(), "photos"]);
+    let said = || format!("{:?}", vps.try_folder(&["wait", "photos", "--timeout", "1"]));
+    crate::common::wait_or_say("it is told", || said().contains("desk is online, but"), said);
+    assert!(!vps.at("photos/a").exists());
+
+    desk.folder(&["share", "photos", "--with", "vps", "--plain"]);
+    vps.folder(&["wait", "photos"]);
+    assert!(vps.at("photos/a").exists());
+    assert!(!said().contains("--plain"));
+}
+
+#[test]
+#[ignore = "full: slow"]
 fn the_folder_of_a_replica_is_joined_only_on_purpose() {
     let [desk, vps] = replicated(["desk", "vps"], &[]);
     vps.sh("mkdir a b c");

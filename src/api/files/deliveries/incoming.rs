@@ -60,9 +60,7 @@ pub(super) async fn list(
                 (DeliveryState::Failed, from.was_removed())
             }
             (DeliveryState::Failed, Some(row)) => (state, why_failed(&row.record)),
-            (DeliveryState::Waiting, _) if !from.online && !held => {
-                (state, format!("{} is offline", from.name))
-            }
+            (DeliveryState::Waiting, _) if !from.online && !held => (state, from.absence.clone()),
             (DeliveryState::Waiting, _) => (
                 state,
                 hold.and_then(|hold| holding::describe(hold, "this device")).unwrap_or_default(),

@@ -131,6 +131,7 @@ impl OtherEnds {
             label: self.view.label(id).to_owned(),
             name: self.view.name(id),
             online: self.view.node(id).is_some_and(|node| node.state.is_online()),
+            absence: self.view.absence(id),
             removed: self.access.is_removed(id),
         }
     }
@@ -141,6 +142,8 @@ struct OtherEnd {
     /// Its name, or its short id.
     name: String,
     online: bool,
+    /// What to say if it is not online.
+    absence: String,
     removed: bool,
 }
 

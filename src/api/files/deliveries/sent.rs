@@ -154,7 +154,7 @@ fn why_waiting(letter: Option<&OutLetter>, to: &OtherEnd) -> (DeliveryState, Str
             let why = letter.map_or("", |letter| &letter.why);
             return (DeliveryState::Failed, format!("the message to {name} has failed: {why}"));
         }
-        _ if !to.online => format!("{name} is offline"),
+        _ if !to.online => to.absence.clone(),
         Some(state) if !state.is_over() => "the message is on its way".into(),
         _ => format!("{name} has not downloaded the file yet"),
     };

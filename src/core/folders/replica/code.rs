@@ -13,7 +13,7 @@ use crate::FolderKey;
 const PREFIX: &str = "kithreplica1";
 const CHECK_BYTES: usize = 3;
 /// Number of characters after the prefix, and of those between two hyphens.
-const CHARACTERS: usize = 56;
+pub const CHARACTERS: usize = 56;
 const GROUP: usize = 7;
 
 /// Identifies the key that signs a folder's records.

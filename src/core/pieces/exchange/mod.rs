@@ -37,7 +37,7 @@ use uploads::{UploadCounters, UploadRequest, Uploads};
 use super::FileId;
 use super::event::{Effect, Event, Policy};
 use super::frame::{HeldPieces, PieceFrame, Reject};
-use super::rows::{ReceiverRow, TransferRow};
+use super::rows::{ReceiverRow, TransferPhase, TransferRow};
 
 const TICK: Duration = Duration::from_millis(100);
 /// Maximum number of links that the core uses. It ignores further links.
@@ -114,7 +114,17 @@ impl Exchange {
 
     /// Downloads that run or wait, and the last 64 that ended, in the order of their numbers.
     pub fn rows(&self) -> Vec<TransferRow> {
-        self.downloads.rows(self.now)
+        let mut rows = self.downloads.rows(self.now);
+        // Holders give a replica no reason, so only the replica itself can tell its user.
+        if self.files.access.is_replica(&self.me) {
+            let seeks = |row: &&mut TransferRow| row.phase == TransferPhase::Seeking;
+            for row in rows.iter_mut().filter(seeks).filter(|row| row.problem.is_empty()) {
+                row.problem =
+                    "this encrypted replica gets only files that are sent to it with --plain"
+                        .into();
+            }
+        }
+        rows
     }
 
     /// Peers that received parts of a file from this node, the fastest first. The rates fall as time passes, even
