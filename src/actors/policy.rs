@@ -84,7 +84,7 @@ pub fn setting_rows(loaded: &Loaded) -> Vec<SettingRow> {
     let row = |line: kith_settings::SettingLine| SettingRow {
         key: line.key.to_owned(),
         value: serde_json::to_value(&line.value).unwrap_or_default(),
-        origin: line.origin.unwrap_or_default(),
+        origin: line.origin,
     };
     loaded.describe(true).into_iter().map(row).collect()
 }

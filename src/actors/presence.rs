@@ -4,6 +4,7 @@ use std::net::{Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use kith_base::text::variant_name;
 use kith_mesh::Time;
 use kith_mesh::view::View;
 use kith_net::interfaces;
@@ -62,9 +63,9 @@ async fn sleep_until(clock: Clock, time: Option<Time>) {
 
 fn event(Report { change, outage, .. }: &Report) -> Event {
     match change {
-        Change::Down(node, state) => Event::node_down(node, state.as_str(), *outage),
+        Change::Down(node, state) => Event::node_down(node, variant_name(state), *outage),
         Change::Up(node) => Event::node_up(node, *outage),
-        Change::Offline(cause) => Event::offline(cause.as_str(), *outage),
+        Change::Offline(cause) => Event::offline(variant_name(cause), *outage),
         Change::Online => Event::online(*outage),
     }
 }

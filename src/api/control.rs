@@ -25,7 +25,7 @@ use super::Drain;
 use super::RunningApi;
 use super::shapes::{self, Shaped};
 use crate::health::monitor;
-use crate::http::server::{Endpoint, serve_at};
+use crate::http::server::{Endpoint, serve};
 use crate::messages::hermes;
 use crate::peers::export;
 use crate::ui::remote_ui;
@@ -99,7 +99,7 @@ impl Control {
         let ControlConfig { facts, dir, graph_files, .. } = self.plan.clone();
         let drain = self.drain.clone();
         let serving = self.endpoint().and_then(|endpoint| {
-            serve_at(endpoint, services, facts, view.clone(), pieces, mail, drain)
+            serve(endpoint, services, facts, view.clone(), pieces, mail, drain)
         });
         let RunningApi { addr, stop, server, context } = serving.map_err(|e| match &e {
             ApiError::Listen { source, .. } => format!("{e}: {source}"),

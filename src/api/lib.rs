@@ -44,7 +44,7 @@ pub use forwards::tunnel;
 pub use http::access::Token;
 pub use http::guard::REQUEST_TIMEOUT;
 pub use http::proof;
-pub use http::server::{ApiError, RunningApi, serve};
+pub use http::server::{ApiError, Endpoint, RunningApi, serve};
 pub use kith_actors::services::Services;
 pub use members::{invitation, join_info};
 pub use messages::letters;

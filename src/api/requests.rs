@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use kith_actors::alarms::Topic;
-use kith_actors::messages;
+use kith_actors::messages::SettingRow;
 use serde::{Deserialize, Serialize};
 
 pub use super::forwards::shapes::*;
@@ -167,16 +167,6 @@ pub struct Steered {
     pub id: Option<HexId>,
 }
 
-/// Response to `shout`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct Shouted {
-    /// The number of links over which the text was sent.
-    pub links: usize,
-    /// Whether another device confirmed it within a second.
-    pub confirmed: bool,
-}
-
 /// Response to `stop` and `restart`: the daemon has begun to stop.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -221,30 +211,14 @@ pub struct SettingOrigin {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub struct Config {
     /// The settings.
-    pub settings: Vec<Setting>,
-}
-
-/// One setting.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct Setting {
-    /// Its full key, such as `log.format`.
-    pub key: String,
-    /// Its value.
-    pub value: serde_json::Value,
-    /// Where the value comes from, if the request asked for `origin`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub origin: Option<String>,
+    pub settings: Vec<SettingRow>,
 }
 
 impl Config {
     /// Makes the shape of `rows`. `with_origin` includes where each value comes from.
-    pub fn of(rows: Vec<messages::SettingRow>, with_origin: bool) -> Config {
-        let setting = |row: messages::SettingRow| Setting {
-            key: row.key,
-            value: row.value,
-            origin: with_origin.then_some(row.origin),
-        };
+    pub fn of(rows: Vec<SettingRow>, with_origin: bool) -> Config {
+        let setting =
+            |row: SettingRow| SettingRow { origin: row.origin.filter(|_| with_origin), ..row };
         Config { settings: rows.into_iter().map(setting).collect() }
     }
 }

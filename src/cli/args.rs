@@ -227,7 +227,8 @@ pub struct ShowLive {
 }
 
 /// What `graph` prints.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, serde::Serialize)]
+#[serde(rename_all = "lowercase")]
 pub enum GraphFormat {
     /// d2lang.com
     D2,
@@ -239,19 +240,6 @@ pub enum GraphFormat {
     Json,
     /// SVG image
     Svg,
-}
-
-impl GraphFormat {
-    /// The name of the format in the API's query.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            GraphFormat::D2 => "d2",
-            GraphFormat::Dot => "dot",
-            GraphFormat::Mermaid => "mermaid",
-            GraphFormat::Json => "json",
-            GraphFormat::Svg => "svg",
-        }
-    }
 }
 
 /// How the progress of a transfer is shown, on stderr.

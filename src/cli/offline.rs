@@ -362,7 +362,7 @@ mod tests {
         let row = |key: &str, value: serde_json::Value| SettingRow {
             key: key.into(),
             value,
-            origin: "default".into(),
+            origin: Some("default".into()),
         };
         let rows = vec![row("label", "al\x1bice".into()), row("network.period", 5.into())];
         insta::assert_snapshot!(table(&Config::of(rows.clone(), false), TerminalStyle::default()), @r#"

@@ -5,6 +5,7 @@ use kith_api::op;
 use kith_api::operation::Request;
 use kith_api::requests::{AskWho, Config, Forwards, Ping};
 use kith_api::shapes::{Graph, Letter, Letters, Peers, Pieces, Relays, Transfers, Why};
+use kith_base::text::variant_name;
 use kith_store::unix_ms;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -31,7 +32,9 @@ pub fn show(client: &Client, verb: &Verb, style: TerminalStyle) -> Option<Result
                 Ok(table::peers(&status, &peers, now, style))
             })
         }
-        Verb::Graph { format: Some(format), only, .. } => export(client, format.as_str(), only),
+        Verb::Graph { format: Some(format), only, .. } => {
+            export(client, variant_name(format), only)
+        }
         Verb::Graph { format: None, show, only } => {
             let draw = |graph: Graph, now, style| {
                 if graph.nodes.is_empty() && !only.tags.is_empty() {

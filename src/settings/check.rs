@@ -225,12 +225,12 @@ impl ValueType {
             ValueType::Ids { most } => list(value, *most, ids, node_id),
             ValueType::Offers { most } => list(value, *most, std::iter::once, |text| {
                 let offer = bare(text).parse::<PortOffer>();
-                offer.map(String::from).map_err(|error| Some(error.to_string()))
+                offer.map(|offer| offer.to_string()).map_err(|error| Some(error.to_string()))
             }),
             ValueType::Tags => tag_list(value),
             ValueType::Forwards { most } => list(value, *most, std::iter::once, |text| {
                 let spec = bare(text).parse::<ForwardSpec>();
-                spec.map(String::from).map_err(|error| Some(error.to_string()))
+                spec.map(|spec| spec.to_string()).map_err(|error| Some(error.to_string()))
             }),
         }
     }

@@ -101,7 +101,7 @@ impl Forwarder {
             }
             let listener = self.listeners.open(spec, source);
             if let Err(why) = &listener.socket {
-                log::warn!("forward {}: {why}; retrying", String::from(listener.spec.clone()));
+                log::warn!("forward {}: {why}; retrying", listener.spec);
             }
             self.listeners.all.push(listener);
         }
@@ -113,7 +113,7 @@ impl Forwarder {
         for listener in self.listeners.all.iter_mut().filter(|l| l.socket.is_err()) {
             listener.listen();
             if listener.socket.is_ok() {
-                log::info!("forward {}: listening", String::from(listener.spec.clone()));
+                log::info!("forward {}: listening", listener.spec);
             }
         }
         self.listeners.wake();

@@ -38,21 +38,13 @@ pub struct Host {
 }
 
 /// Why this node counts as offline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Cause {
     /// The address that we last connected from is gone.
     NetworkLost,
     /// All nodes vanished together.
     PeersLost,
-}
-
-impl Cause {
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Cause::NetworkLost => "network-lost",
-            Cause::PeersLost => "peers-lost",
-        }
-    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

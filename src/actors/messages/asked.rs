@@ -127,12 +127,13 @@ pub struct Shout {
     pub text: String,
 }
 
-/// The answer to [`Shout`].
-#[derive(Clone, Copy, Debug)]
+/// Response to `shout`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Shouted)]
 pub struct ShoutReport {
-    /// The number of links that this node had when it sent the text.
+    /// The number of links over which the text was sent.
     pub links: usize,
-    /// Whether a neighbor has confirmed it.
+    /// Whether another device confirmed it within a second.
     pub confirmed: bool,
 }
 
@@ -179,14 +180,18 @@ pub struct RefreshRouterPort;
 #[rtype(result = "Vec<SettingRow>")]
 pub struct ConfigWanted;
 
-#[derive(Clone, Debug, PartialEq)]
+/// One setting.
+// The value of a secret is only ever `"(set)"` or `""`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Setting)]
 pub struct SettingRow {
-    /// The dotted key (`network.controller.listen.port`).
+    /// Its full key, such as `log.format`.
     pub key: String,
-    /// The value. A secret is only ever `"(set)"` or `""`.
+    /// Its value.
     pub value: serde_json::Value,
-    /// The layer that the value came from, in words (`default`, `config/network/alice.toml`, `-s`).
-    pub origin: String,
+    /// Where the value comes from, if the request asked for `origin`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<String>,
 }
 
 /// To the Supervisor: list all settings with their explanations, and with the values that the next start would use.

@@ -60,26 +60,13 @@ pub struct FolderEntry {
     /// Its absolute path, for `GET folders/versions` and `POST save`.
     pub path: String,
     /// Its type.
-    pub kind: FolderEntryKind,
+    pub kind: LocalItemKind,
     /// The size of a file in bytes; otherwise 0.
     pub bytes: u64,
     /// When it was last modified, Unix milliseconds.
     pub modified_ms: u64,
     /// Whether it is a conflict copy.
     pub conflict: bool,
-}
-
-/// The type of an entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(rename_all = "snake_case")]
-pub enum FolderEntryKind {
-    /// A regular file.
-    File,
-    /// A directory.
-    Directory,
-    /// A symbolic link.
-    Symlink,
 }
 
 #[derive(Deserialize)]
@@ -174,11 +161,7 @@ fn entry(entry: &LocalItem) -> FolderEntry {
         conflict: is_conflict(&name),
         name,
         path: path_text(&entry.path),
-        kind: match entry.kind {
-            LocalItemKind::File => FolderEntryKind::File,
-            LocalItemKind::Directory => FolderEntryKind::Directory,
-            LocalItemKind::Symlink => FolderEntryKind::Symlink,
-        },
+        kind: entry.kind,
         bytes: entry.bytes,
         modified_ms: entry.modified_ms,
     }

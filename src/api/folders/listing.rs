@@ -15,6 +15,7 @@ use kith_folders::filter::Filter;
 use kith_folders::is_conflict;
 use kith_mesh::view::View;
 use kith_pieces::names::check_path;
+use kith_store::local_files::page::LocalItemKind;
 use kith_store::paths;
 use kith_store::paths::path_text;
 use kith_text::first_few;
@@ -22,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use super::content::{content_id, media_type};
 use super::list::labelled;
-use super::{FolderEntryKind, FolderMember, offers};
+use super::{FolderMember, offers};
 use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
@@ -78,7 +79,7 @@ pub struct ListedEntry {
     #[cfg_attr(test, schema(required))]
     pub path: Option<String>,
     /// Its type.
-    pub kind: FolderEntryKind,
+    pub kind: LocalItemKind,
     /// The size of a file, or of all below a directory.
     pub bytes: u64,
     /// Number of files at or below it.
@@ -318,9 +319,9 @@ fn entry(listed: ListedItem, root: Option<&PathBuf>, filter: &Filter, view: &Vie
         relative: path.to_owned(),
         path: root.map(|root| path_text(&paths::below(root, path))),
         kind: match item.shape {
-            Shape::Directory => FolderEntryKind::Directory,
-            Shape::Link => FolderEntryKind::Symlink,
-            Shape::File(_) => FolderEntryKind::File,
+            Shape::Directory => LocalItemKind::Directory,
+            Shape::Link => LocalItemKind::Symlink,
+            Shape::File(_) => LocalItemKind::File,
         },
         bytes: item.extent.bytes,
         files: item.extent.files,

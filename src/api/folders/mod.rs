@@ -36,7 +36,7 @@ pub use control::{AskAboutFolder, AskFolderOptions, AskMoveFolder, AskRescan, Fo
 pub use copies::{CopyState, FolderCopy, FoldersFlushed};
 pub use discarding::{AskRevert, Reverted};
 pub use explanation::{PathExplanation, PathStanding};
-pub use files::{FolderEntry, FolderEntryKind, FolderFiles};
+pub use files::{FolderEntry, FolderFiles};
 pub use freeing::{AskFree, Freed, KeptFile, SingleCopy};
 pub use history::{
     AskRestore, CLOCK_SLACK_MS, FolderChange, FolderLog, FolderVersions, LOG_LIMIT_MAX,

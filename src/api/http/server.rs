@@ -57,7 +57,7 @@ pub struct RunningApi {
 }
 
 /// The sockets of the API, and where its sign-ins are kept.
-pub(crate) struct Endpoint {
+pub struct Endpoint {
     listener: TcpListener,
     addr: SocketAddr,
     /// The same port on the other loopback address.
@@ -70,7 +70,7 @@ pub(crate) struct Endpoint {
 
 impl Endpoint {
     /// Listens on `listen`. For port 0, takes the `previous` port if it is free, and else any free one.
-    pub(crate) fn bind(listen: SocketAddr, previous: Option<u16>) -> Result<Endpoint, ApiError> {
+    pub fn bind(listen: SocketAddr, previous: Option<u16>) -> Result<Endpoint, ApiError> {
         if !listen.ip().is_loopback() {
             return Err(ApiError::NotLoopback(listen));
         }
@@ -106,22 +106,9 @@ fn twin_of(ip: IpAddr) -> Option<IpAddr> {
     }
 }
 
-/// Starts the API on `listen`; port 0 takes any free one. The API refuses requests once `drain` has begun. Must be
+/// Starts the API on sockets that are already bound. The API refuses requests once `drain` has begun. Must be
 /// called inside an actix system.
 pub fn serve(
-    listen: SocketAddr,
-    services: Services,
-    facts: DaemonInfo,
-    view: watch::Receiver<Arc<View>>,
-    pieces: watch::Receiver<Arc<PiecesView>>,
-    mail: watch::Receiver<Arc<MailView>>,
-    drain: Drain,
-) -> Result<RunningApi, ApiError> {
-    serve_at(Endpoint::bind(listen, None)?, services, facts, view, pieces, mail, drain)
-}
-
-/// Like [`serve`], on sockets that are already bound.
-pub(crate) fn serve_at(
     endpoint: Endpoint,
     services: Services,
     facts: DaemonInfo,

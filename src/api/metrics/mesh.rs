@@ -1,6 +1,7 @@
 //! Metrics of the network: all nodes and links from the graph, and this node's own links from the registry.
 
 use kith_actors::messages::PeerRow;
+use kith_base::text::variant_name;
 use kith_core::wire::Lane;
 use kith_mesh::peers::LinkPhase;
 use kith_mesh::plumtree::PlumtreeCounters;
@@ -120,7 +121,7 @@ fn graph(sheet: &mut MetricSheet, view: &View) {
     sheet.gauges(
         plain("nodes", "Known nodes, including this one"),
         "state",
-        STATES.map(|state| (state.as_str(), nodes(state))),
+        STATES.map(|state| (variant_name(state), nodes(state))),
     );
     let links = |confirmed| view.links.iter().filter(|l| l.confirmed == confirmed).count() as f64;
     sheet.gauges(

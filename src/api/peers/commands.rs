@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use actix_web::http::StatusCode;
 use actix_web::web;
+use kith_actors::messages::ShoutReport;
 use kith_actors::messages::{
     self, Connect, Decide, PeersWanted, PinsWanted, Probe, Reloaded, SettingsWanted, Shout,
     Shutdown, Trace, UnpinLabel,
@@ -25,9 +26,7 @@ use crate::common::failure::{Code, Failure};
 use crate::common::resolve_node;
 use crate::members::rejoin::rejoin;
 use crate::operation::operations;
-use crate::requests::{
-    AskConnect, AskShout, AskWho, Connected, Leaving, Ping, Shouted, Steered, Stopping,
-};
+use crate::requests::{AskConnect, AskShout, AskWho, Connected, Leaving, Ping, Steered, Stopping};
 use crate::shapes::HexId;
 
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -77,7 +76,7 @@ operations! {
     unban: post "/api/v1/unban" (AskWho) -> Steered;
         [tag = "steer"] 200 "done", 404 "no node matches", 409 "several match, or it was refused";
     /// Broadcasts a message to all online nodes
-    shout: post "/api/v1/shout" (AskShout) -> Shouted;
+    shout: post "/api/v1/shout" (AskShout) -> ShoutReport;
         [tag = "steer"] 200 "the number of connections it was sent on", 409 "it was refused";
     /// Reloads the configuration
     ///
@@ -293,7 +292,7 @@ async fn unban(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answe
     decide(&context, "unban", peer, Command::Unban).await
 }
 
-async fn shout(context: web::Data<ApiContext>, body: web::Json<AskShout>) -> Answer<Shouted> {
+async fn shout(context: web::Data<ApiContext>, body: web::Json<AskShout>) -> Answer<ShoutReport> {
     let AskShout { text, topic } = body.into_inner();
     let text = match topic {
         Some(name) => topic::join(&keyword("topic", &name)?, &text),
@@ -305,8 +304,7 @@ async fn shout(context: web::Data<ApiContext>, body: web::Json<AskShout>) -> Ans
         return Err(Failure::usage(why, "use a non-empty message within the limit"));
     }
     let result = context.ask(Shout { text }).await?;
-    let messages::ShoutReport { links, confirmed } = done("cannot shout", result)?;
-    answer(Shouted { links, confirmed })
+    answer(done("cannot shout", result)?)
 }
 
 async fn reload(context: web::Data<ApiContext>) -> Answer<Reloaded> {

@@ -11,7 +11,7 @@ use serde::Deserialize;
 #[cfg(test)]
 use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
 
-use super::export::ExportFormat;
+use super::export;
 use super::tags::filter;
 use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
@@ -173,16 +173,15 @@ async fn graph(
     let filter = filter(query.tag.as_slice())?;
     let view =
         if filter.is_empty() { context.view() } else { context.view().tagged(&filter).into() };
-    let format = match query.format {
-        GraphFormat::Json => {
-            return Ok(HttpResponse::Ok().json(Shaped::new(Graph::from(&*view))));
-        }
-        GraphFormat::D2 => ExportFormat::D2,
-        GraphFormat::Dot => ExportFormat::Dot,
-        GraphFormat::Mermaid => ExportFormat::Mermaid,
-        GraphFormat::Svg => ExportFormat::Svg,
+    const TEXT: &str = "text/plain; charset=utf-8";
+    let (content_type, body) = match query.format {
+        GraphFormat::Json => return Ok(HttpResponse::Ok().json(Shaped::new(Graph::from(&*view)))),
+        GraphFormat::D2 => (TEXT, export::d2(&view)),
+        GraphFormat::Dot => (TEXT, export::dot(&view)),
+        GraphFormat::Mermaid => (TEXT, export::mermaid(&view)),
+        GraphFormat::Svg => ("image/svg+xml", export::svg(&view)),
     };
-    Ok(HttpResponse::Ok().content_type(format.content_type()).body(format.render(&view)))
+    Ok(HttpResponse::Ok().content_type(content_type).body(body))
 }
 
 /// The path parameter that selects a node.

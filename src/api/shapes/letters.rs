@@ -3,32 +3,31 @@
 use std::collections::BTreeMap;
 
 use kith_actors::messages::{self, ConversationLetter};
+use kith_mail::LetterId;
 use kith_mail::rows::{self, InLetter, LetterState, OutLetter};
-use kith_mail::{LetterId, ParseLetterIdError};
 use kith_mesh::NodeId;
 use serde::{Deserialize, Serialize};
+use serde_with::{DeserializeFromStr, SerializeDisplay};
 
 use super::HexId;
 
 /// The id of a message written as 32 hex digits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    SerializeDisplay,
+    DeserializeFromStr,
+    derive_more::Display,
+    derive_more::FromStr,
+)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(try_from = "String", into = "String")]
 #[cfg_attr(test, schema(value_type = String, pattern = "^[0-9a-f]{32}$"))]
 pub struct HexLetter(pub LetterId);
-
-impl TryFrom<String> for HexLetter {
-    type Error = ParseLetterIdError;
-    fn try_from(text: String) -> Result<HexLetter, ParseLetterIdError> {
-        text.parse().map(HexLetter)
-    }
-}
-
-impl From<HexLetter> for String {
-    fn from(letter: HexLetter) -> String {
-        letter.0.to_string()
-    }
-}
 
 /// A message sent from this node: the response to `GET letters/{letter}`, and a row of [`Letters`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

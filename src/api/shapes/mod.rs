@@ -14,10 +14,11 @@ use std::net::SocketAddr;
 pub use deliveries::{AskReceive, Deliveries, Delivery};
 pub use events::{Ends, FolderEvent, Gone, Level, LogLine, Whole};
 use kith_actors::messages;
+use kith_mesh::NodeId;
+use kith_mesh::peers::Evidence;
 use kith_mesh::peers::Nat;
 use kith_mesh::tags::Tags;
 use kith_mesh::view::{self, LinkView, NodeView, View};
-use kith_mesh::{NodeId, ParseIdError};
 pub use letters::{
     CameEvent, Conversation, Correspondence, DeletedEvent, Exchanged, HexLetter, Inbox, Kept,
     Letter, Letters, Mailbox, Missed, OutboxEvent, Pushed, Received, Relay, Relays,
@@ -28,6 +29,7 @@ pub use pieces::{
 };
 pub use router::{PortProblem, Router};
 use serde::{Deserialize, Serialize};
+use serde_with::{DeserializeFromStr, SerializeDisplay};
 
 /// Implements `From` between two enums whose variants have the same names.
 macro_rules! same_variants {
@@ -63,24 +65,23 @@ impl<T> Shaped<T> {
 }
 
 /// A node id written as 64 hex digits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    SerializeDisplay,
+    DeserializeFromStr,
+    derive_more::Display,
+    derive_more::FromStr,
+)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(try_from = "String", into = "String")]
 #[cfg_attr(test, schema(value_type = String, pattern = "^[0-9a-f]{64}$"))]
 pub struct HexId(pub NodeId);
-
-impl TryFrom<String> for HexId {
-    type Error = ParseIdError;
-    fn try_from(text: String) -> Result<HexId, ParseIdError> {
-        text.parse().map(HexId)
-    }
-}
-
-impl From<HexId> for String {
-    fn from(id: HexId) -> String {
-        id.0.to_string()
-    }
-}
 
 /// The state of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -333,20 +334,4 @@ pub struct Why {
     pub state: NodeState,
     /// The observations about the node, oldest first.
     pub evidence: Vec<Evidence>,
-}
-
-/// An observation about a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub struct Evidence {
-    /// When it was observed, Unix milliseconds.
-    pub at_ms: u64,
-    /// The observation, in words.
-    pub text: String,
-}
-
-impl From<messages::Evidence> for Evidence {
-    fn from(seen: messages::Evidence) -> Evidence {
-        Evidence { at_ms: seen.at_ms, text: seen.text }
-    }
 }

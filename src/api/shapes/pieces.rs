@@ -1,33 +1,31 @@
 //! JSON of files and transfers.
 
 use kith_actors::messages;
-use kith_mesh::ParseIdError;
 use kith_pieces::FileId;
 use kith_pieces::event::TransferId;
 use kith_pieces::rows::{self, Bottleneck, TransferPhase};
 use serde::{Deserialize, Serialize};
+use serde_with::{DeserializeFromStr, SerializeDisplay};
 
 use super::{Delivery, HexId};
 
 /// A file id written as 64 hex digits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    SerializeDisplay,
+    DeserializeFromStr,
+    derive_more::Display,
+    derive_more::FromStr,
+)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(try_from = "String", into = "String")]
 #[cfg_attr(test, schema(value_type = String, pattern = "^[0-9a-f]{64}$"))]
 pub struct HexFile(pub FileId);
-
-impl TryFrom<String> for HexFile {
-    type Error = ParseIdError;
-    fn try_from(text: String) -> Result<HexFile, ParseIdError> {
-        text.parse().map(HexFile)
-    }
-}
-
-impl From<HexFile> for String {
-    fn from(file: HexFile) -> String {
-        file.0.to_string()
-    }
-}
 
 /// Response to `GET transfers`: the running transfers and the last ended ones, oldest first.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -161,7 +161,7 @@ answers!(
     vec![SettingRow {
         key: "network.controller.listen.port".into(),
         value: 8090.into(),
-        origin: "-s".into(),
+        origin: Some("-s".into()),
     }]
 );
 answers!(
@@ -256,7 +256,7 @@ answers!(
 );
 answers!(CloseForward, |fake, m| format!("close forward {}", m.0), fake.result(()));
 answers!(ForwardsWanted, |_fake, _m| "forwards".into(), samples::forwards());
-answers!(AddOffer, |fake, m| format!("offer {}", String::from(m.0.clone())), fake.result(true));
+answers!(AddOffer, |fake, m| format!("offer {}", m.0), fake.result(true));
 answers!(WebUiAccess, |fake, m| format!("web ui {m:?}"), fake.result(vec![id(2)]));
 answers!(StopOffer, |fake, m| format!("stop offer {}", m.0), fake.result(()));
 answers!(

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::*;
 use crate::http::guard::REQUEST_TIMEOUT;
-use crate::http::server::{CONNECTIONS_MAX, serve};
+use crate::http::server::{CONNECTIONS_MAX, Endpoint, serve};
 
 /// A timeout that is only reached when a test fails.
 const LONG: Duration = Duration::from_secs(15);
@@ -17,7 +17,7 @@ const LONG: Duration = Duration::from_secs(15);
 async fn serving(fake: &Fake) -> SocketAddr {
     let (view, pieces) = (watch::channel(Arc::new(view())).1, fake.pieces.subscribe());
     let mail = fake.mail.view.subscribe();
-    let listen = ([127, 0, 0, 1], 0).into();
+    let listen = Endpoint::bind(([127, 0, 0, 1], 0).into(), None).unwrap();
     let serving =
         serve(listen, services(fake), facts(), view, pieces, mail, Drain::default()).unwrap();
     actix::spawn(serving.server);

@@ -3,7 +3,7 @@ use std::time::Duration;
 use actix::Addr;
 use serde_json::json;
 
-use super::super::{ApiError, serve};
+use super::super::{ApiError, Endpoint, serve};
 use super::*;
 
 #[actix::test]
@@ -223,7 +223,7 @@ async fn an_actor_that_is_deaf_or_gone_gives_a_clear_error() {
 #[actix::test]
 async fn the_real_server_answers_on_a_free_port_and_stops() {
     let view = watch::channel(Arc::new(view())).1;
-    let listen = ([127, 0, 0, 1], 0).into();
+    let listen = Endpoint::bind(([127, 0, 0, 1], 0).into(), None).unwrap();
     let fake = Fake::default();
     let pieces = fake.pieces.subscribe();
     let serving = serve(
@@ -259,15 +259,6 @@ async fn the_real_server_answers_on_a_free_port_and_stops() {
 
 #[actix::test]
 async fn addresses_others_can_reach_are_refused() {
-    let view = watch::channel(Arc::new(view())).1;
-    let result = serve(
-        ([0, 0, 0, 0], 0).into(),
-        services(&Fake::default()),
-        facts(),
-        view,
-        Fake::default().pieces.subscribe(),
-        Fake::default().mail.view.subscribe(),
-        Drain::default(),
-    );
+    let result = Endpoint::bind(([0, 0, 0, 0], 0).into(), None);
     assert!(matches!(result, Err(ApiError::NotLoopback(_))));
 }

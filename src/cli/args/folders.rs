@@ -305,7 +305,8 @@ pub struct ListArgs {
 }
 
 /// The order of the files in `folder ls`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, serde::Serialize)]
+#[serde(rename_all = "lowercase")]
 pub enum ListOrder {
     /// By name
     Name,
@@ -313,17 +314,6 @@ pub enum ListOrder {
     Largest,
     /// The newest first
     Newest,
-}
-
-impl ListOrder {
-    /// Its name in the API.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            ListOrder::Name => "name",
-            ListOrder::Largest => "largest",
-            ListOrder::Newest => "newest",
-        }
-    }
 }
 
 /// The arguments of `folder share` and `folder unshare`.

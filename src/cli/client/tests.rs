@@ -33,7 +33,7 @@ pub fn daemon(fake: &Fake) -> (Daemon, Drain) {
     std::thread::spawn(move || {
         actix::System::new().block_on(async move {
             let view = fake.view.subscribe();
-            let listen = ([127, 0, 0, 1], 0).into();
+            let listen = kith_api::Endpoint::bind(([127, 0, 0, 1], 0).into(), None).unwrap();
             let pieces = fake.pieces.subscribe();
             let mail = fake.mail.view.subscribe();
             let services = services(&fake);

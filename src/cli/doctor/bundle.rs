@@ -8,6 +8,7 @@ use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 
+use kith_actors::policy::setting_rows;
 use kith_api::health::Problem;
 use kith_api::op;
 use kith_api::operation::Request;
@@ -22,7 +23,6 @@ use super::super::args::Flags;
 use super::super::client::{Client, Event, parse};
 use super::super::error::{CliError, Exit};
 use super::facts::{DaemonAnswer, Facts};
-use super::gather::rows_of;
 
 /// Written in place of removed text.
 const REMOVED: &str = "(removed)";
@@ -77,9 +77,9 @@ pub fn contents(flags: &Flags, facts: &Facts, client: Option<&Client>, with_name
     let graph = ask(client, &op::graph(), &mut silent);
     let config = match client {
         Some(_) => ask(client, &op::config().with("origin", true), &mut silent),
-        None => {
-            load(&flags.sources()).ok().map_or(Value::Null, |l| json!({"settings": rows_of(&l)}))
-        }
+        None => load(&flags.sources())
+            .ok()
+            .map_or(Value::Null, |l| json!({"settings": setting_rows(&l)})),
     };
     let mut contents = json!({
         "schema": SCHEMA,

@@ -13,6 +13,7 @@ mod values;
 
 pub use gather::probe;
 use kith_api::shapes::SCHEMA;
+use kith_base::text::variant_name;
 use kith_text::escape_to;
 use serde::Serialize;
 use serde_json::Value;
@@ -42,14 +43,6 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    fn as_str(self) -> &'static str {
-        match self {
-            Outcome::Ok => "ok",
-            Outcome::Warning => "warning",
-            Outcome::Failed => "failed",
-        }
-    }
-
     fn color(self) -> &'static str {
         match self {
             Outcome::Ok => "32",
@@ -116,7 +109,7 @@ pub fn report(checks: &[Check]) -> Value {
 pub fn shown(checks: &[Check], style: TerminalStyle) -> String {
     let mut text = String::new();
     for Check { name, result, what, remedy } in checks {
-        let (word, what) = (result.as_str(), escape_to(what, LINE_COLUMNS_MAX));
+        let (word, what) = (variant_name(result), escape_to(what, LINE_COLUMNS_MAX));
         let name = if *name == "peers" { style.word("devices", name) } else { name };
         let gap = " ".repeat(9 - word.len());
         let room =

@@ -3,7 +3,7 @@
 use std::net::{Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 
-use kith_api::requests::Setting;
+use kith_actors::messages::SettingRow;
 use kith_settings::Switch;
 use kith_text::address::ZonedIp;
 use serde::de::DeserializeOwned;
@@ -12,7 +12,7 @@ use super::facts::CheckedValues;
 
 impl CheckedValues {
     /// Reads the values from `rows`. Missing ones get their defaults.
-    pub fn of(rows: &[Setting]) -> CheckedValues {
+    pub fn of(rows: &[SettingRow]) -> CheckedValues {
         let path = |key: &str| {
             let path: PathBuf = read(rows, key).unwrap_or_default();
             (!path.as_os_str().is_empty()).then_some(path)
@@ -45,7 +45,7 @@ impl CheckedValues {
 }
 
 /// The value of a setting, if it exists and has the expected type.
-pub fn read<T: DeserializeOwned>(rows: &[Setting], key: &str) -> Option<T> {
+pub fn read<T: DeserializeOwned>(rows: &[SettingRow], key: &str) -> Option<T> {
     let row = rows.iter().find(|row| row.key == key)?;
     serde_json::from_value(row.value.clone()).ok()
 }
@@ -57,10 +57,10 @@ mod tests {
 
     use super::*;
 
-    fn rows(sets: &[&str]) -> Vec<Setting> {
+    fn rows(sets: &[&str]) -> Vec<SettingRow> {
         let sets = sets.iter().map(ToString::to_string).collect();
         let loaded = load(&Sources { sets, ..Sources::default() }).expect("good settings");
-        super::super::gather::rows_of(&loaded)
+        kith_actors::policy::setting_rows(&loaded)
     }
 
     #[test]

@@ -6,13 +6,14 @@ use std::path::Path;
 use kith_api::folders::FolderListing;
 use kith_api::op;
 use kith_api::operation::Request;
+use kith_base::text::variant_name;
 use kith_os::shell::expand_home;
 use kith_text::program::KITH;
 use kith_text::{in_shell, size};
 
 use super::matching;
 use super::naming::{inside, path_or_name};
-use crate::cli::args::{ListArgs, ListOrder};
+use crate::cli::args::ListArgs;
 use crate::cli::client::{Client, Download};
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
@@ -56,7 +57,7 @@ pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), 
             .with_some("offer", offer.map(|(id, _)| id))
             .with_some("dir", offer.map(|(_, dir)| dir))
             .with_some("search", find.as_ref())
-            .with_some("sort", sort.map(ListOrder::as_str))
+            .with_some("sort", sort.map(variant_name))
             .with_some("after", after);
         client.call(&request.with("limit", PAGE))
     };

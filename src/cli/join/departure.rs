@@ -20,8 +20,8 @@ fn configured(loaded: &Loaded) -> impl Iterator<Item = (&'static str, Vec<String
     both.into_iter().filter(|(_, values)| !values.is_empty())
 }
 
-fn texts(values: &[impl Clone + Into<String>]) -> Vec<String> {
-    values.iter().cloned().map(Into::into).collect()
+fn texts(values: &[impl ToString]) -> Vec<String> {
+    values.iter().map(ToString::to_string).collect()
 }
 
 /// A node's move into another network.

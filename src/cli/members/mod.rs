@@ -37,7 +37,7 @@ pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Resul
         Some(MembersVerb::Accept { list, force }) => client
             .reply(&op::accept_members(&AskAcceptList { list: list.clone(), force: *force }))?,
         Some(MembersVerb::Add { id, name }) => {
-            let id = HexId::try_from(joined(id)).map_err(|error| {
+            let id = joined(id).parse::<HexId>().map_err(|error| {
                 CliError::usage(
                     "cannot add the device",
                     &error.to_string(),

@@ -5,8 +5,8 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
+use kith_actors::messages::SettingRow;
 use kith_api::op;
-use kith_api::requests::Setting;
 use kith_members::ListSetting;
 use kith_net::listening::bind;
 use kith_settings::edit::is_transient;
@@ -83,7 +83,7 @@ pub fn check_running(node: &OwnNode) -> Result<(), CliError> {
             && setting.key != "state.dir"
             && stored.origin(&setting.key) == Some("default")
     });
-    let Some(Setting { key, origin, .. }) = lost else { return Ok(()) };
+    let Some(SettingRow { key, origin, .. }) = lost else { return Ok(()) };
     let why = format!(
         "the running daemon has {key} from {}, not from its profile",
         origin.as_deref().unwrap_or_default()

@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use kith_actors::messages::ForwardSource;
 use kith_api::requests::{Forwards, OfferClient};
+use kith_base::text::variant_name;
 use kith_text::{escape, size};
 
 use super::{Column, Table, sentence};
@@ -27,14 +28,6 @@ const OFFERS: [Column; 7] = [
     Column::new("RECEIVED").spare(1),
     Column::new("SOURCE").spare(0),
 ];
-
-fn source(source: ForwardSource) -> &'static str {
-    match source {
-        ForwardSource::Temporary => "temporary",
-        ForwardSource::Saved => "saved",
-        ForwardSource::Settings => "settings",
-    }
-}
 
 fn open(connections: u32, interrupted: u32) -> String {
     match interrupted {
@@ -66,7 +59,7 @@ pub fn forwards(all: &Forwards, style: TerminalStyle) -> String {
             open(forward.connections, forward.interrupted).into(),
             size(forward.bytes_sent).into(),
             size(forward.bytes_received).into(),
-            source(forward.source).to_owned().into(),
+            variant_name(forward.source).to_owned().into(),
         ]);
     }
     for forward in &all.stdio {
@@ -78,7 +71,7 @@ pub fn forwards(all: &Forwards, style: TerminalStyle) -> String {
             open(forward.connections, forward.interrupted).into(),
             size(forward.bytes_sent).into(),
             size(forward.bytes_received).into(),
-            source(ForwardSource::Temporary).to_owned().into(),
+            variant_name(ForwardSource::Temporary).to_owned().into(),
         ]);
     }
     let mut text = if all.forwards.is_empty() && all.stdio.is_empty() {
@@ -108,7 +101,7 @@ pub fn offers(all: &Forwards, style: TerminalStyle) -> String {
             if clients.is_empty() { "-".into() } else { clients.join(", ") }.into(),
             size(offer.bytes_sent).into(),
             size(offer.bytes_received).into(),
-            source(offer.source).to_owned().into(),
+            variant_name(offer.source).to_owned().into(),
         ]);
     }
     note(&mut notes, "saved forwards and offers", all.problem.as_ref());

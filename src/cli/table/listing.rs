@@ -1,9 +1,8 @@
 //! Formats the files of a folder, and what was freed of them.
 
 use jiff::tz::TimeZone;
-use kith_api::folders::{
-    FolderEntryKind, FolderListing, Freed, Here, ListedEntry, SyncRule, UnaskedMember,
-};
+use kith_api::folders::{FolderListing, Freed, Here, ListedEntry, SyncRule, UnaskedMember};
+use kith_store::local_files::page::LocalItemKind;
 use kith_text::{first_few, quantity, size};
 
 use super::{Cell, Column, Table, local_time, sentence};
@@ -23,7 +22,7 @@ pub fn listing(all: &FolderListing, zone: &TimeZone, style: TerminalStyle) -> St
     let mut table = Table::new(&LISTING, style);
     for entry in &all.entries {
         let inside = entry.relative.strip_prefix(&format!("{}/", all.dir));
-        let slash = if entry.kind == FolderEntryKind::Directory { "/" } else { "" };
+        let slash = if entry.kind == LocalItemKind::Directory { "/" } else { "" };
         let modified = (entry.modified_ms != 0).then(|| local_time(entry.modified_ms, zone));
         let sync = match entry.sync {
             SyncRule::Included => "included",

@@ -2,7 +2,8 @@ use kith_actors::messages::{self, PeerRow};
 use kith_api::path::cheapest;
 use kith_api::requests::Ping;
 use kith_api::samples::{self, id, linked, view};
-use kith_api::shapes::{Evidence, Path};
+use kith_api::shapes::Path;
+use kith_mesh::peers::Evidence;
 use kith_mesh::peers::LinkPhase;
 
 use super::*;

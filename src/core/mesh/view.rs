@@ -13,7 +13,8 @@ use super::record::{Card, VERSION_TAG, is_outdated};
 use super::tags::{TagFilter, Tags};
 
 /// A node's state. Each node computes the states of all others from their records; states are not sent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+#[serde(rename_all = "lowercase")]
 pub enum NodeState {
     /// A path of confirmed links leads to the node.
     Alive,
@@ -33,17 +34,6 @@ impl NodeState {
     /// Whether the node is alive or suspect.
     pub fn is_online(self) -> bool {
         matches!(self, NodeState::Alive | NodeState::Suspect)
-    }
-
-    /// The state's name in tables and JSON.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            NodeState::Alive => "alive",
-            NodeState::Suspect => "suspect",
-            NodeState::Failed => "failed",
-            NodeState::Unreachable => "unreachable",
-            NodeState::Left => "left",
-        }
     }
 }
 

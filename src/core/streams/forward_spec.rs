@@ -2,14 +2,16 @@
 
 use std::str::FromStr;
 
-use serde::{Deserialize, Serialize};
+use serde_with::{DeserializeFromStr, SerializeDisplay};
 
 /// The beginning of the problem of a forward whose port is not open.
 pub const CANNOT_LISTEN: &str = "cannot listen";
 
 /// A port of this machine, and the port of another node to which it leads.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
+#[derive(
+    Clone, Debug, PartialEq, Eq, SerializeDisplay, DeserializeFromStr, derive_more::Display,
+)]
+#[display("{local} {to}:{port}")]
 pub struct ForwardSpec {
     /// The port here; 0 means any free port.
     pub local: u16,
@@ -44,20 +46,6 @@ impl FromStr for ForwardSpec {
     }
 }
 
-impl TryFrom<String> for ForwardSpec {
-    type Error = ForwardSpecError;
-
-    fn try_from(text: String) -> Result<ForwardSpec, ForwardSpecError> {
-        text.parse()
-    }
-}
-
-impl From<ForwardSpec> for String {
-    fn from(ForwardSpec { local, to, port }: ForwardSpec) -> String {
-        format!("{local} {to}:{port}")
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -71,7 +59,7 @@ mod tests {
         ] {
             let spec: ForwardSpec = text.parse().expect(text);
             assert_eq!((spec.local, &*spec.to, spec.port), (local, to, port));
-            assert_eq!(String::from(spec.clone()).parse(), Ok(spec));
+            assert_eq!(spec.to_string().parse(), Ok(spec));
         }
         for text in
             ["", "2222", "2222 nas", "nas:22", "2222 :22", "x nas:22", "1 nas:0", "1 nas:ssh"]

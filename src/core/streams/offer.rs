@@ -6,13 +6,12 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
 use kith_mesh::NodeId;
-use serde::{Deserialize, Serialize};
+use serde_with::{DeserializeFromStr, SerializeDisplay};
 
 /// Maximum length of a host name in bytes (RFC 1035).
 const HOST_BYTES_MAX: usize = 253;
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
+#[derive(Clone, Debug, PartialEq, Eq, SerializeDisplay, DeserializeFromStr)]
 pub struct PortOffer {
     /// The port that other nodes ask for.
     port: u16,
@@ -197,25 +196,17 @@ impl Who {
     }
 }
 
-impl TryFrom<String> for PortOffer {
-    type Error = OfferError;
-
-    fn try_from(text: String) -> Result<PortOffer, OfferError> {
-        text.parse()
-    }
-}
-
-impl From<PortOffer> for String {
-    fn from(offer: PortOffer) -> String {
-        let PortOffer { port, service, .. } = &offer;
+impl fmt::Display for PortOffer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let PortOffer { port, service, .. } = self;
         let service = match service.host {
             _ if service.port != *port => format!("{port}={service}"),
             Some(_) => service.to_string(),
             None => port.to_string(),
         };
-        match &offer.names(NodeId::to_string)[..] {
-            [] => service,
-            names => format!("{service} for {}", names.join(", ")),
+        match &self.names(NodeId::to_string)[..] {
+            [] => f.write_str(&service),
+            names => write!(f, "{service} for {}", names.join(", ")),
         }
     }
 }
@@ -234,7 +225,7 @@ mod tests {
         let bound = some.bound(|label| (label == "Laptop").then_some(id), |id| id);
         assert!(bound.allows(8080, &id) && bound.allows(8080, &other));
         assert!(!bound.allows(8080, &NodeId([99; 32])) && !bound.allows(22, &id));
-        assert_eq!(String::from(some.clone()).parse(), Ok(some));
+        assert_eq!(some.to_string().parse(), Ok(some));
     }
 
     #[test]
@@ -248,7 +239,7 @@ mod tests {
         ] {
             let offer: PortOffer = text.parse().expect(text);
             assert_eq!((offer.port(), offer.service().to_string()), (port, service.into()));
-            assert_eq!(String::from(offer), text);
+            assert_eq!(offer.to_string(), text);
         }
         for host in ["", "192.168.1", "10.0.0.0/8", "*", "fd00::9", "a b", "a..b", "http://a"] {
             assert_eq!(
@@ -264,7 +255,7 @@ mod tests {
             text in r"([0-9]{1,5}=)?([a-c0-9.:\[\] ]{0,8}:)?[0-9]{1,5}( for [a-c, ]{0,6})?",
         ) {
             if let Ok(offer) = text.parse::<PortOffer>() {
-                proptest::prop_assert_eq!(String::from(offer.clone()).parse(), Ok(offer));
+                proptest::prop_assert_eq!(offer.to_string().parse(), Ok(offer));
             }
         }
     }

@@ -65,16 +65,6 @@ impl FolderStore {
         Ok((site.follow_selection(&paths)?, refusals))
     }
 
-    /// Stops syncing one path on this device.
-    pub fn exclude(&self, id: &FolderId, path: &str) -> Result<Arc<ScanConditions>, AddError> {
-        self.select(id, &[path.into()], Choice::Exclude).and_then(unless_refused)
-    }
-
-    /// Syncs all at and below one path.
-    pub fn include(&self, id: &FolderId, path: &str) -> Result<Arc<ScanConditions>, AddError> {
-        self.select(id, &[path.into()], Choice::Include).and_then(unless_refused)
-    }
-
     /// Whether the user has excluded a path. This does not block.
     pub fn excludes(&self, id: &FolderId, path: &str) -> bool {
         self.site(id).is_some_and(|site| site.options.lock().selection.excludes(path))
@@ -133,10 +123,6 @@ impl FolderStore {
         })?;
         Ok(site.follow_selection(&BTreeSet::new())?)
     }
-}
-
-fn unless_refused((conditions, mut refusals): Selected) -> Result<Arc<ScanConditions>, AddError> {
-    refusals.pop().flatten().map_or(Ok(conditions), Err)
 }
 
 impl Site {

@@ -59,6 +59,11 @@ fn file(bytes: &[u8]) -> Kind {
 }
 
 impl Bench {
+    fn select(&self, path: &str, choice: super::Choice) {
+        let (_, refusals) = self.store.select(&self.id, &[path.into()], choice).unwrap();
+        assert!(refusals.iter().all(Option::is_none), "{refusals:?}");
+    }
+
     fn new() -> Bench {
         // Some tests make hundreds of folders, and need no real syncs.
         let bench =

@@ -11,6 +11,8 @@ use kith_folders::OWN_DIRECTORY;
 use kith_folders::filter::TEMPORARY_PREFIX;
 use kith_os::{Dir, Faults, FileType, Meta, name, unless_gone};
 use kith_pieces::names;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// An entry's place in the listing: directories first, then by name, ignoring case.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,10 +48,16 @@ pub struct LocalSelection {
     pub search: String,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The type of an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = FolderEntryKind)]
 pub enum LocalItemKind {
+    /// A regular file.
     File,
+    /// A directory.
     Directory,
+    /// A symbolic link.
     Symlink,
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use kith_base::text::variant_name;
 use kith_mesh::view::NodeState::{Alive, Failed, Left, Suspect, Unreachable};
 use kith_mesh::view::{LinkView, NodeView};
 use proptest::prelude::*;
@@ -50,9 +51,9 @@ impl World {
     fn update(&mut self) {
         for report in self.presence.update(&self.view(), &self.host, self.planned) {
             let what = match report.change {
-                Change::Down(node, state) => format!("{} {}", node.id.0[0], state.as_str()),
+                Change::Down(node, state) => format!("{} {}", node.id.0[0], variant_name(state)),
                 Change::Up(node) => format!("{} up", node.id.0[0]),
-                Change::Offline(cause) => cause.as_str().to_owned(),
+                Change::Offline(cause) => variant_name(cause).to_owned(),
                 Change::Online => "online".to_owned(),
             };
             let second = self.host.now.as_ms() / 1000;

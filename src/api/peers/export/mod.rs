@@ -9,6 +9,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
+use kith_base::text::variant_name;
 use kith_mesh::NodeId;
 use kith_mesh::view::{LinkView, NodeState, NodeView, View};
 use kith_text::{COLUMNS_MAX, tame};
@@ -18,36 +19,6 @@ pub use svg::svg;
 pub const MERMAID_LINKS_MAX: usize = 500;
 /// Maximum number of characters of a diagram that Mermaid reads with its default settings (`maxTextSize`).
 pub const MERMAID_CHARS_MAX: usize = 50_000;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ExportFormat {
-    /// <https://d2lang.com>
-    D2,
-    /// Graphviz.
-    Dot,
-    /// <https://mermaid.js.org>
-    Mermaid,
-    /// An image.
-    Svg,
-}
-
-impl ExportFormat {
-    pub fn render(self, view: &View) -> String {
-        match self {
-            ExportFormat::D2 => d2(view),
-            ExportFormat::Dot => dot(view),
-            ExportFormat::Mermaid => mermaid(view),
-            ExportFormat::Svg => svg(view),
-        }
-    }
-
-    pub fn content_type(self) -> &'static str {
-        match self {
-            ExportFormat::Svg => "image/svg+xml",
-            _ => "text/plain; charset=utf-8",
-        }
-    }
-}
 
 /// The display name of a node, safe to print: its label or short id. Backslashes are not doubled, since
 /// this is no terminal output.
@@ -105,7 +76,7 @@ pub fn dot(view: &View) -> String {
     for node in &view.nodes {
         let quoted = dot_text(&name(node));
         let style = if is_there(node) { "" } else { ", style=dashed, color=gray" };
-        let state = node.state.as_str();
+        let state = variant_name(node.state);
         let port = port(node);
         let _ = writeln!(
             out,

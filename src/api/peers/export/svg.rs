@@ -3,6 +3,7 @@
 use std::f64::consts::TAU;
 use std::fmt::Write;
 
+use kith_base::text::variant_name;
 use kith_mesh::NodeId;
 use kith_mesh::view::{LinkView, NodeState, NodeView, View};
 use kith_text::{COLUMNS_MAX, tame};
@@ -100,7 +101,7 @@ fn circle(out: &mut String, node: &NodeView, (x, y): (f64, f64), is_me: bool) {
          y=\"{y:.1}\" fill=\"#000\">{}</text><text x=\"{x:.1}\" y=\"{:.1}\" fill=\"#444\" \
          font-size=\"10\">({})</text></g>",
         node.id,
-        node.state.as_str(),
+        variant_name(node.state),
         xml(&name(node)),
         y + 13.0,
         port(node)

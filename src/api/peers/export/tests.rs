@@ -68,11 +68,11 @@ fn hostile_labels_stay_on_their_line_in_every_format() {
         let plain = view();
         let mut hostile = view();
         relabel(&mut hostile.nodes[1], label);
-        for format in
-            [ExportFormat::D2, ExportFormat::Dot, ExportFormat::Mermaid, ExportFormat::Svg]
+        for (format, render) in
+            [("d2", d2 as fn(&View) -> String), ("dot", dot), ("mermaid", mermaid), ("svg", svg)]
         {
-            let lines = format.render(&hostile).lines().count();
-            assert_eq!(lines, format.render(&plain).lines().count(), "{format:?} {label:?}");
+            let lines = render(&hostile).lines().count();
+            assert_eq!(lines, render(&plain).lines().count(), "{format} {label:?}");
         }
     }
 }
@@ -178,7 +178,9 @@ fn an_empty_network_is_drawn_too() {
     let mut alone = view();
     alone.nodes.truncate(1);
     alone.links.clear();
-    for format in [ExportFormat::D2, ExportFormat::Dot, ExportFormat::Mermaid, ExportFormat::Svg] {
-        assert!(!format.render(&alone).is_empty());
+    for (format, render) in
+        [("d2", d2 as fn(&View) -> String), ("dot", dot), ("mermaid", mermaid), ("svg", svg)]
+    {
+        assert!(!render(&alone).is_empty(), "{format}");
     }
 }

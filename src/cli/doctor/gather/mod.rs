@@ -9,13 +9,14 @@ use std::net::ToSocketAddrs;
 use std::path::{PathBuf, absolute};
 use std::time::Duration;
 
+use kith_actors::messages::SettingRow;
+use kith_actors::policy::setting_rows;
 use kith_api::members::Members;
 use kith_api::op;
-use kith_api::requests::Setting;
 use kith_api::shapes::Status;
 use kith_os::inspect;
 use kith_os::timeout::within;
-use kith_settings::{Loaded, default_download_dir, explained, load, read_targets};
+use kith_settings::{default_download_dir, explained, load, read_targets};
 use kith_store::{recovery_mark, unix_ms};
 pub use seeds::probe;
 
@@ -37,7 +38,7 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
     let rows = client.as_ref().and_then(|(_, rows)| rows.clone());
     let settings = match &loaded {
         Ok(loaded) => Ok(SettingsFacts {
-            count: rows_of(loaded).len(),
+            count: setting_rows(loaded).len(),
             files: loaded
                 .files
                 .iter()
@@ -49,7 +50,7 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
         }),
         Err(problems) => Err(problems.0.iter().map(ToString::to_string).collect()),
     };
-    let rows = rows.or_else(|| loaded.as_ref().ok().map(rows_of)).unwrap_or_default();
+    let rows = rows.or_else(|| loaded.as_ref().ok().map(setting_rows)).unwrap_or_default();
     let values = CheckedValues::of(&rows);
     let dir = state_dir(flags, &asked);
     let state = dir.map(|dir| state::look(dir, values.key.as_deref()));
@@ -116,7 +117,7 @@ fn proxy_variables() -> Vec<&'static str> {
 }
 
 /// The initial addresses of the daemon. Includes those in its peer file if the file is readable.
-fn targets(rows: &[Setting]) -> Vec<String> {
+fn targets(rows: &[SettingRow]) -> Vec<String> {
     let file: PathBuf = read(rows, "network.controller.target.path").unwrap_or_default();
     let in_file = read_targets(&file, "").ok();
     let given: Vec<String> = read(rows, "network.controller.target.connect").unwrap_or_default();
@@ -124,25 +125,15 @@ fn targets(rows: &[Setting]) -> Vec<String> {
 }
 
 /// The files from which these settings come, without duplicates.
-fn files(rows: &[Setting]) -> Vec<String> {
+fn files(rows: &[SettingRow]) -> Vec<String> {
     let file =
-        |row: &Setting| Some(row.origin.as_ref()?.rsplit_once(".toml:")?.0.to_owned() + ".toml");
+        |row: &SettingRow| Some(row.origin.as_ref()?.rsplit_once(".toml:")?.0.to_owned() + ".toml");
     let files: BTreeSet<String> = rows.iter().filter_map(file).collect();
     files.into_iter().collect()
 }
 
-/// All settings with their origins, secrets redacted.
-pub fn rows_of(loaded: &Loaded) -> Vec<Setting> {
-    let setting = |line: kith_settings::SettingLine| Setting {
-        key: line.key.to_owned(),
-        value: serde_json::to_value(&line.value).unwrap_or_default(),
-        origin: line.origin,
-    };
-    loaded.describe(true).into_iter().map(setting).collect()
-}
-
 /// A client, and the settings of the running daemon.
-type Asked = (Client, Option<Vec<Setting>>);
+type Asked = (Client, Option<Vec<SettingRow>>);
 
 fn ask(flags: &Flags) -> (DaemonAnswer, Option<Asked>) {
     let silent = |trouble: &CliError| {

@@ -6,7 +6,7 @@ use std::io;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::str::FromStr;
 
-use serde::{Deserialize, Serialize};
+use serde_with::{DeserializeFromStr, SerializeDisplay};
 
 use super::typed::{is_blank, word};
 
@@ -16,8 +16,7 @@ pub const DEFAULT_PORT: u16 = 8100;
 const HOST_BYTES_MAX: usize = 253;
 
 /// An IP address, with its zone if one was written.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
+#[derive(Clone, Debug, PartialEq, Eq, SerializeDisplay, DeserializeFromStr)]
 pub struct ZonedIp {
     pub ip: IpAddr,
     /// The interface, by its name or number.
@@ -49,19 +48,6 @@ impl fmt::Display for ZonedIp {
             Some(zone) => write!(f, "{}%{zone}", self.ip),
             None => self.ip.fmt(f),
         }
-    }
-}
-
-impl TryFrom<String> for ZonedIp {
-    type Error = NoIp;
-    fn try_from(text: String) -> Result<ZonedIp, NoIp> {
-        text.parse()
-    }
-}
-
-impl From<ZonedIp> for String {
-    fn from(ip: ZonedIp) -> String {
-        ip.to_string()
     }
 }
 

@@ -11,11 +11,12 @@ use super::{CloseReason, ConnectionEnd, Nat, Peers};
 use crate::record::{Direction, Record};
 use crate::{NodeId, Time};
 
-/// Something that this node has observed about another node. `node why` shows it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// An observation about a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Evidence {
-    /// Unix milliseconds.
+    /// When it was observed, Unix milliseconds.
     pub at_ms: u64,
+    /// The observation, in words.
     pub text: String,
 }
 

@@ -97,7 +97,7 @@ fn a_listing_has_each_record_once_and_members_see_no_ignored_path() {
             .iter()
             .all(|listed| !listed.available && listed.record.fate == Fate::Deleted)
     );
-    bench.store.exclude(&bench.id, "d").unwrap();
+    bench.select("d", crate::folders::Choice::Exclude);
     assert_eq!(records(&bench, "", true).len(), 1);
 }
 

@@ -28,7 +28,7 @@ fn an_excluded_file_stays_private_when_it_or_any_parent_is_renamed() {
     let bench = Bench::new();
     bench.write("a/b/key", "secret");
     bench.write("a/b/readme", "public");
-    bench.store.exclude(&bench.id, "a/b/key").unwrap();
+    bench.select("a/b/key", crate::folders::Choice::Exclude);
     bench.rename("a", "x");
     assert_eq!(bench.published("x/b/key"), [""; 0]);
 
@@ -41,7 +41,7 @@ fn an_excluded_file_stays_private_when_it_or_any_parent_is_renamed() {
 
     bench.rename("c/key", "key");
     assert_eq!(bench.index(), ["c/readme", "x"]);
-    bench.store.include(&bench.id, "key").unwrap();
+    bench.select("key", crate::folders::Choice::Include);
     assert_eq!(bench.index(), ["key"]);
 }
 
@@ -56,7 +56,7 @@ fn what_was_private_stays_so_when_the_state_is_rolled_back() {
     }
     bench.write("env", "3");
     bench.store.set_ignoring(&bench.id, |ignoring| ignoring.gitignore = true).unwrap();
-    bench.store.exclude(&bench.id, "diary").unwrap();
+    bench.select("diary", crate::folders::Choice::Exclude);
     bench.index();
     bench.receive(NESTED, "other");
     bench.scan();

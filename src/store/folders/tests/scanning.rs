@@ -182,7 +182,7 @@ fn what_replaced_rules_ignored_stays_private_until_it_is_included() {
     assert_eq!(bench.store.left_out(&bench.id).withheld, [".env"]);
     bench.write("d/.env", "made under the new rules");
     assert_eq!(bench.index(), ["d/.env"]);
-    bench.store.include(&bench.id, ".env").unwrap();
+    bench.select(".env", crate::folders::Choice::Include);
     assert_eq!(bench.index(), [".env"]);
 }
 
