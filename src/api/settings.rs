@@ -130,5 +130,5 @@ async fn change_setting(
     let what = format!("{key} was not changed");
     let message = ChangeSetting { key, value };
     let changed = context.ask(message).await?;
-    answer(changed.map_err(|why| Failure::refused(&what, why))?.into())
+    answer(changed.map_err(|why| Failure::refused(&what, why))?)
 }

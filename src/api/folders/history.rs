@@ -340,7 +340,7 @@ async fn changes_in(
         at_ms: entry.at_ms,
         folder: name.map(str::to_owned),
         path: entry.path,
-        action: entry.action.into(),
+        action: entry.action,
         by: entry.by,
         bytes: entry.bytes,
     });

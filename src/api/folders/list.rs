@@ -5,9 +5,7 @@ use kith_actors::messages::{FoldersWanted, ShownFolder};
 use kith_folders::FolderRow;
 use kith_folders::problem::with_reason;
 use kith_folders::safety::Safety;
-use kith_folders::status::{
-    Action, AfterRemoval, HeldDirectory, MassChange, MemberStatus, Polling, Presence, StopReason,
-};
+use kith_folders::status::{Action, AfterRemoval, MassChange, MemberStatus, Presence, StopReason};
 use kith_health::discount_copies;
 use kith_mesh::NodeId;
 use kith_mesh::access::FolderRole;
@@ -77,7 +75,7 @@ pub(crate) fn described(shown: ShownFolder, view: &View) -> Folder {
     let mut folder = Folder {
         name: shown.name,
         path: shown.path.display().to_string(),
-        state: activity.into(),
+        state: activity,
         receive_only: row.receive_only,
         files: row.totals.files,
         bytes: row.totals.bytes,
@@ -99,14 +97,14 @@ pub(crate) fn described(shown: ShownFolder, view: &View) -> Folder {
         members,
         local_changes: row.local.count as u64,
         local_paths: changes(row.local.paths),
-        holds: row.holds.into_iter().map(HeldDirectory::from).collect(),
+        holds: row.holds.into_iter().collect(),
         alerts: row.alerts.into_iter().filter(|alert| !alert.dismissed).map(Into::into).collect(),
         after_removal: row.after_removal.into_iter().map(Into::into).collect(),
         repaired: row.repaired,
         busy: row.busy,
-        polling: row.polling.map(Polling::from),
+        polling: row.polling,
         limit_reached: row.limit_reached,
-        history: row.history.into(),
+        history: row.history,
         confirm_deletes: shown.confirm_deletes,
         gitignore: shown.ignoring.gitignore,
         ignore_litter: shown.ignoring.litter,
@@ -148,7 +146,7 @@ fn open_offers(shown: &ShownFolder, view: &View) -> Vec<String> {
 }
 
 fn changes(paths: Vec<(String, Action)>) -> Vec<LocalChange> {
-    paths.into_iter().map(|(path, action)| LocalChange { path, action: action.into() }).collect()
+    paths.into_iter().map(|(path, action)| LocalChange { path, action }).collect()
 }
 
 fn progress(member: &MemberStatus, row: &FolderRow, view: &View) -> MemberProgress {
@@ -158,7 +156,7 @@ fn progress(member: &MemberStatus, row: &FolderRow, view: &View) -> MemberProgre
     let presence = match member.presence {
         // A paused or stopped folder hears from nobody, so only the graph knows who is reachable.
         Presence::Offline if is_halted && is_online => Presence::Connecting,
-        presence => presence.into(),
+        presence => presence,
     };
     let FolderMember { id, label } = labelled(member.id, view);
     MemberProgress {

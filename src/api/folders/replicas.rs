@@ -228,7 +228,7 @@ impl<'a> Control<'a> {
         let message =
             ControlReplica { folder: self.folder.to_owned(), replica: self.result.id.0, command };
         let done = self.context.ask_patiently(message);
-        Ok(done.await?.map(|report| self.result.verified = report.map(Into::into)))
+        Ok(done.await?.map(|report| self.result.verified = report))
     }
 }
 

@@ -200,7 +200,7 @@ fn forward_shape(row: ForwardRow, view: &View) -> Forward {
         bytes_received: row.usage.received,
         problem: row.usage.problem,
         interrupted: row.usage.interrupted,
-        source: row.source.into(),
+        source: row.source,
     }
 }
 
@@ -215,7 +215,7 @@ fn offer_shape(row: OfferRow, view: &View) -> OfferedPort {
         port: row.offer.port(),
         service: row.offer.service().to_string(),
         to: row.offer.names(|id| view.name(id)),
-        source: row.source.into(),
+        source: row.source,
         clients: clients.collect(),
         bytes_sent: row.usage.sent,
         bytes_received: row.usage.received,

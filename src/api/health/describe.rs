@@ -34,8 +34,8 @@ impl Assessment {
         let mut problem = Problem {
             id: key.id(),
             kind: key.kind.name().into(),
-            severity: listed.severity.into(),
-            area: key.kind.area().into(),
+            severity: listed.severity,
+            area: key.kind.area(),
             device: FolderMember { id: HexId(key.device), label },
             folder: folder.map(|folder| ProblemFolder {
                 name: folder.name.clone(),
@@ -76,7 +76,7 @@ impl Assessment {
         DeviceHealth {
             id: HexId(node.id),
             label: self.view.name(&node.id),
-            health: self.seen.verdict(node, &self.list).into(),
+            health: self.seen.verdict(node, &self.list),
             online: node.state.is_online(),
             last_seen_ms: last_seen_ms(node),
             has_report: version.is_some(),

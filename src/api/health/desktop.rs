@@ -19,7 +19,7 @@ pub(super) async fn show(problems: &[Problem]) -> io::Result<()> {
     };
     let lines = problems.iter().take(ITEMS_NAMED).map(|one| escape_to(&one.line, COLUMNS_MAX));
     let text = Vec::from_iter(lines).join("\n");
-    let is_critical = problems.iter().any(|one| one.severity == Severity::Critical.into());
+    let is_critical = problems.iter().any(|one| one.severity == Severity::Critical);
     let urgency = if is_critical { Urgency::Critical } else { Urgency::Normal };
     tokio::task::spawn_blocking(move || Desktop::find()?.show(&title, &text, urgency)).await?
 }

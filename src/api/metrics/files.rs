@@ -46,7 +46,7 @@ pub(super) fn add_to(sheet: &mut MetricSheet, seen: &Scrape) {
     let kinds = [("get", false), ("share", true)];
     let rows = kinds.into_iter().flat_map(|(kind, share)| {
         PHASES.map(|phase| {
-            let such = |row: &rows::TransferRow| row.share == share && phase == row.phase.into();
+            let such = |row: &rows::TransferRow| row.share == share && phase == row.phase;
             let count = transfers.iter().filter(|t| such(&t.row)).count();
             let labels = vec![("kind", kind.to_owned()), ("phase", variant_name(phase).to_owned())];
             (labels, count as f64)

@@ -309,7 +309,7 @@ async fn shout(context: web::Data<ApiContext>, body: web::Json<AskShout>) -> Ans
 
 async fn reload(context: web::Data<ApiContext>) -> Answer<Reloaded> {
     let result = context.ask(messages::Reload).await?;
-    answer(done("the configuration was not reloaded", result)?.into())
+    answer(done("the configuration was not reloaded", result)?)
 }
 
 async fn leave(context: web::Data<ApiContext>) -> Answer<Leaving> {

@@ -118,7 +118,7 @@ pub(crate) fn status_of(context: &ApiContext, assessment: &Assessment) -> Status
         clock,
         counters: registry.counters.iter().copied().map(|(name, n)| (name.into(), n)).collect(),
         router: registry.router.as_ref().map(Router::from),
-        nat: registry.nat.into(),
+        nat: registry.nat,
         low_power: context.view().is_low_power(&facts.id),
     }
 }
@@ -251,7 +251,7 @@ async fn why(context: web::Data<ApiContext>, named: web::Path<Named>) -> Answer<
         id: HexId(peer),
         label: view.label(&peer).to_owned(),
         state: node.map_or(crate::shapes::NodeState::Unknown, |n| n.state.into()),
-        evidence: outdated.into_iter().chain(evidence).map(Into::into).collect(),
+        evidence: outdated.into_iter().chain(evidence).collect(),
     })
 }
 

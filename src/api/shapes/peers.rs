@@ -121,7 +121,7 @@ impl Peer {
             id: row.id.map(HexId),
             label,
             state: node.map_or(NodeState::Unknown, |n| n.state.into()),
-            link: row.link.into(),
+            link: row.link,
             direction: row.direction,
             rtt_us: row.rtt_us,
             addr: row.addr.or_else(|| node.and_then(|n| n.card.addrs.first().copied())),

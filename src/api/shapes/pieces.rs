@@ -188,7 +188,7 @@ impl From<&messages::Transfer> for Transfer {
         Transfer {
             transfer: row.transfer,
             kind: if row.share { Kind::Share } else { Kind::Get },
-            phase: row.phase.into(),
+            phase: row.phase,
             file_id: row.file.map(HexFile),
             name: row.name.clone(),
             path: shown.path.display().to_string(),

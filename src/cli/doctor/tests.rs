@@ -667,7 +667,7 @@ fn the_bundle_names_no_file_under_any_kind_of_problem() {
         let mut facts = well();
         let mut problem = kith_api::testing::problem();
         answers(&mut facts).status.problems.push(problem.line.clone());
-        (problem.kind, problem.area) = (kind.name().into(), kind.area().into());
+        (problem.kind, problem.area) = (kind.name().into(), kind.area());
         answers(&mut facts).status.problem_list.push(problem);
         let bundle = |names| bundle::contents(&Flags::default(), &facts, None, names).to_string();
         assert!(bundle(true).contains("otter") && !bundle(false).contains("otter"), "{kind:?}");

@@ -47,7 +47,7 @@ pub(super) async fn list(
         let hold = row.and_then(|row| row.record.hold);
         let download = running.get(&Some(file));
         let state = match row {
-            Some(row) => row.state.into(),
+            Some(row) => row.state,
             // Without an offer from the sender, only the list of files tells.
             None if complete.contains(&file) => DeliveryState::Received,
             None if download.is_some_and(|row| row.bottleneck != Bottleneck::Holders) => {

@@ -76,7 +76,7 @@ pub(super) async fn list(
         let holds = node.is_some_and(|node| node.card.tag(LIST_TAG).is_some());
         let hold = record.hold.filter(|hold| to.online || *hold != HoldingState::Fetching);
         let hold = hold.and_then(|hold| holding::describe(hold, &to.name));
-        let (state, why) = match DeliveryState::from(*state) {
+        let (state, why) = match *state {
             DeliveryState::Waiting if to.removed => (DeliveryState::Failed, to.was_removed()),
             DeliveryState::Waiting if hold.is_some() => {
                 (DeliveryState::Waiting, hold.unwrap_or_default())
