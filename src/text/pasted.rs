@@ -129,7 +129,7 @@ mod tests {
     #[test]
     fn a_mistyped_backup_code_gets_the_same_diagnosis_with_words_after_it() {
         let code = RecoveryCode::new(&kith_folders::FolderKey::Write([1; 32]), [2; 32]).to_string();
-        let (start, end) = code.split_at(20);
+        let (start, end) = code.split_at(15);
         for (typed, error) in [
             (
                 format!("{start}{}{}", if end.starts_with('a') { 'b' } else { 'a' }, &end[1..]),

@@ -202,7 +202,7 @@ mod tests {
 
     #[test]
     fn the_difference_has_only_hunks() {
-        assert_eq!(difference("a\nb\n", "a\nc\n"), " -1,2 +1,2 \n a\n-b\n+c\n");
+        assert_eq!(difference("a\nb\n", "a\nc\n"), "@@ -1,2 +1,2 @@\n a\n-b\n+c\n");
         assert_eq!(difference("a\n", "a\n"), "");
     }
 

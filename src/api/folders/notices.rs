@@ -315,7 +315,7 @@ pub(super) fn silences(row: &FolderRow, is_on_replica: bool, view: &View) -> Vec
         let is_online = view.node(id).is_some_and(|node| node.state.is_online());
         (is_on_replica && is_online).then(|| {
             format!(
-                "{} is online, but syncs with this encrypted replica only after {KITH} folder share --plain there",
+                "{} is online, but syncs with this encrypted replica only if it shares the folder with --plain",
                 view.name(id)
             )
         })

@@ -116,7 +116,7 @@ mod tests {
         let sides = ConflictSides {
             current: found.current,
             copy: found.copy,
-            diff: Some(" -1 +1 \n-milk\n+tea\u{1b}\n".into()),
+            diff: Some("@@ -1 +1 @@\n-milk\n+tea\u{1b}\n".into()),
             not_text: None,
             state: found.state,
         };

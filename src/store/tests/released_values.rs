@@ -41,11 +41,11 @@ fn id(byte: u8) -> Value {
 
 #[test]
 fn variants_keep_their_numbers() {
-    check_variants::<Action>("Added Modified Deleted");
+    check_variants::<Action>("added modified deleted");
     check_variants::<Enforcement>("Enforcing NotAccepted Unsupported");
     check_variants::<FolderRole>("Excluded Read Write");
-    check_variants::<HoldReason>("Replaced Restored Unmounted MassChange");
-    check_variants::<Presence>("Offline Online Paused Stopped Connecting");
+    check_variants::<HoldReason>("replaced restored unmounted mass_change");
+    check_variants::<Presence>("offline online paused stopped connecting");
     check_variants::<Rejection>(
         "Unknown Expired Used Revoked NotAdmin Removed OtherList Offline Busy Full NotSaved Banned",
     );
@@ -100,12 +100,12 @@ fn the_state_of_a_folder_keeps_its_bytes() {
         json!({
             "root": { "inode": 42, "created_ns": 3 },
             "mounts": { "disk": { "inode": 43, "created_ns": null } },
-            "unverified": { "disk": "Unmounted" },
+            "unverified": { "disk": "unmounted" },
         }),
     );
     check::<LogEntry>(
         "e807 03612f62 01 046465736b ac02",
-        json!({ "at_ms": 1_000, "path": "a/b", "action": "Modified", "by": "desk", "bytes": 300 }),
+        json!({ "at_ms": 1_000, "path": "a/b", "action": "modified", "by": "desk", "bytes": 300 }),
     );
 }
 

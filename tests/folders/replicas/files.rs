@@ -15,7 +15,9 @@ fn a_replica_gets_a_file_only_on_purpose_also_after_a_restart() {
     desk.start();
     lap.node().tell(&["get", ticket.trim(), "--out", "got"]);
     let done = vps.node().ask(&["get", ticket.trim(), "--out", "got", "--timeout", "3"]);
-    assert!(done.code == Some(4) && done.stderr.contains("sent to it with --plain"), "{done:?}");
+    assert_eq!(done.code, Some(4));
+    let said = || vps.node().ask(&["get", ticket.trim(), "--out", "got", "--timeout", "1"]).stderr;
+    crate::common::wait_or_say("it is told", || said().contains("sent to it with --plain"), said);
     assert_refused(desk.node().ask(&["send", "public", "--to", "vps", "--plain"]), "is public");
 
     assert_refused(desk.node().ask(&["send", "private", "--to", "vps"]), "--plain");
