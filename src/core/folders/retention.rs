@@ -42,8 +42,10 @@ pub enum Rank {
     Thinned,
     /// An intermediate version.
     Intermediate,
-    /// The loser of a conflict, or the newest version of a path after its first day.
+    /// The loser of a conflict.
     Notable,
+    /// The newest version of a path after its first day. It outlasts the default cap, but not one that the user has set.
+    Previous,
     /// The newest version of a path on its first day. It outlasts the size cap, but makes room for incoming files.
     Fresh,
     /// The last version of a deleted file, the state before a mass change, or what a restore replaced. Only age or
@@ -69,7 +71,7 @@ pub fn rank(versions: &[KeptVersion], mass_changes: &[(u64, u64)]) -> Vec<Rank> 
         recent_bytes += bytes;
         ranks[at] = match newer {
             0 if kept.age_ms < DAY => Rank::Fresh,
-            0 => Rank::Notable,
+            0 => Rank::Previous,
             _ if kept.fate == Fate::Conflict => Rank::Notable,
             _ if newer < RECENT || newer < RECENT_MAX && recent_bytes <= RECENT_BYTES => {
                 Rank::Intermediate
@@ -108,8 +110,12 @@ pub fn rank(versions: &[KeptVersion], mass_changes: &[(u64, u64)]) -> Vec<Rank> 
 }
 
 /// Chooses stored versions to remove, the least valuable first, until `over_cap` bytes of the cap and `needed` bytes of
-/// disk space are recovered or only protected versions are left.
-pub fn evict<T>(mut versions: Vec<(Rank, KeptVersion, T)>, over_cap: u64, needed: u64) -> Vec<T> {
+/// disk space are recovered or only protected versions are left. `is_chosen`: whether the user has set the cap.
+pub fn evict<T>(
+    mut versions: Vec<(Rank, KeptVersion, T)>,
+    (over_cap, is_chosen): (u64, bool),
+    needed: u64,
+) -> Vec<T> {
     versions.sort_by_key(|(rank, kept, _)| (*rank, std::cmp::Reverse(kept.age_ms), kept.until_ms));
     let mut freed = 0;
     let mut evicted = Vec::new();
@@ -117,6 +123,7 @@ pub fn evict<T>(mut versions: Vec<(Rank, KeptVersion, T)>, over_cap: u64, needed
         let goal = match rank {
             Rank::Protected => 0,
             Rank::Fresh => needed,
+            Rank::Previous if !is_chosen => needed,
             _ => needed.max(over_cap),
         };
         if freed >= goal {
@@ -165,7 +172,7 @@ mod tests {
         let ranks = rank(&versions, &[(3, 8)]);
         let all =
             ranks.into_iter().zip(&versions).zip(0..).map(|((rank, kept), at)| (rank, *kept, at));
-        let mut evicted: Vec<usize> = evict(all.collect(), u64::MAX, u64::MAX);
+        let mut evicted: Vec<usize> = evict(all.collect(), (u64::MAX, true), u64::MAX);
         evicted.sort_unstable();
         assert_eq!(evicted, [0, 1, 2, 3, 5, 6, 7, 8]);
     }
@@ -174,7 +181,24 @@ mod tests {
     fn the_newest_version_outlasts_the_cap_but_not_a_full_disk() {
         let version = replaced(1, 1 << 30);
         let all = || vec![(rank(&[version], &[])[0], version, ())];
-        assert!(evict(all(), 1 << 30, 0).is_empty());
-        assert_eq!(evict(all(), 0, 1).len(), 1);
+        assert!(evict(all(), (1 << 30, true), 0).is_empty());
+        assert_eq!(evict(all(), (0, true), 1).len(), 1);
+    }
+
+    #[test]
+    fn after_its_first_day_it_gives_way_only_to_a_full_disk_or_a_chosen_cap() {
+        let versions =
+            [1, 2].map(|save| KeptVersion { age_ms: 29 * DAY, ..replaced(save, 1 << 30) });
+        let all = || {
+            Vec::from_iter(
+                rank(&versions, &[])
+                    .into_iter()
+                    .zip(versions)
+                    .map(|(rank, kept)| (rank, kept, kept.until_ms)),
+            )
+        };
+        assert_eq!(evict(all(), (u64::MAX, false), 0), [1]);
+        assert_eq!(evict(all(), (u64::MAX, true), 0), [1, 2]);
+        assert_eq!(evict(all(), (0, false), u64::MAX), [1, 2]);
     }
 }

@@ -205,9 +205,10 @@ impl History<'_> {
         let (thinned, thinned_bytes) = removed.fold((0, 0), |(count, bytes), (version, _)| {
             (count + 1, bytes + weight(version.bytes))
         });
+        let is_chosen = site.options.lock().history_max_bytes > 0;
         let evicted = evict(
             survey.evictable,
-            survey.bytes.saturating_sub(max_bytes),
+            (survey.bytes.saturating_sub(max_bytes), is_chosen),
             needed.saturating_sub(thinned_bytes),
         );
         let evicted_bytes: u64 = evicted.iter().map(|version| weight(version.bytes)).sum();
