@@ -212,7 +212,7 @@ impl File {
         drop_cached(&self.fd);
     }
 
-    /// Its owner, group and permissions.
+    /// Its owner, group and permissions, and the tags and comments in its extended attributes.
     pub fn access(&self) -> io::Result<Access> {
         let _call = self.faults.begin(Op::Stat)?;
         access::Access::of(&self.fd).map(Access)

@@ -22,6 +22,7 @@ mod platforms;
 mod privacy;
 mod replicas;
 mod safety;
+mod saves;
 mod selection;
 mod sharing;
 mod status;

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 pub use self::files::{RuleFiles, RuleVersions};
 use self::ignorer::Deciding;
 pub use self::ignorer::Ignorer;
-pub use self::litter::is_cache;
+pub use self::litter::{is_cache, locks_of};
 pub use self::marks::{Mark, Marks};
 use self::patterns::Patterns;
 pub use self::selection::Selection;

@@ -23,6 +23,7 @@ mod consistent;
 mod created;
 mod database;
 mod delta;
+mod editors;
 mod explaining;
 mod freeing;
 mod git;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use kith_folders::event::RowUpdate;
 use kith_folders::filter::{Ignoring, Selection};
@@ -18,6 +19,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::applier::Unfinished;
+use super::editors::Editors;
 use super::git::packed::LastPacked;
 use super::guard::{Guard, resolved};
 use super::history::{History, HistoryState};
@@ -120,6 +122,7 @@ pub(super) struct Site {
     pub snapshots: SnapshotState,
     pub packed: LastPacked,
     pub vanished: Mutex<Vanished>,
+    pub editors: Editors,
     /// The first withheld paths. Reading this never waits for the disk, as the guard may.
     pub withheld: Mutex<Vec<String>>,
     /// The guard's options, for the same reason.
@@ -154,6 +157,11 @@ fn listed_alias(dir: &Dir, name: &[u8]) -> io::Result<Option<Vec<u8>>> {
 }
 
 impl Site {
+    /// How long this run of the daemon has had the folder.
+    pub fn running_for(&self) -> Duration {
+        Duration::from_millis(boot_ms().saturating_sub(self.age_at_start.1))
+    }
+
     pub fn load(folder: Folder, shared: Arc<Shared>) -> Result<Site, DbError> {
         let id = folder.key.id();
         let tables = &shared.tables;
@@ -182,6 +190,7 @@ impl Site {
             snapshots: SnapshotState::default(),
             packed: LastPacked::default(),
             vanished: Mutex::default(),
+            editors: Editors::default(),
             withheld: Mutex::default(),
             age_at_start: (tables.item(&id, Item::Age)?.unwrap_or(0), boot_ms()),
             shared,

@@ -27,6 +27,13 @@ pub fn is_cache(name: &str) -> bool {
     CACHES.contains(&name)
 }
 
+/// The names of the lock files that LibreOffice and Microsoft Office put beside a document. Word
+/// drops the first one or two characters of a longer name.
+pub fn locks_of(name: &str) -> impl Iterator<Item = String> {
+    let shortened = name.char_indices().take(3).map(|(at, _)| format!("~${}", &name[at..]));
+    [format!(".~lock.{name}#")].into_iter().chain(shortened)
+}
+
 pub(super) fn is_litter(name: &str, directory: bool) -> bool {
     let is_editors = |(start, end): &(&str, &str)| name.starts_with(start) && name.ends_with(end);
     is_cache(name) || DRIVES.contains(&name) || !directory && EDITORS.iter().any(is_editors)

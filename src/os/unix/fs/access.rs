@@ -7,6 +7,7 @@ use std::path::Path;
 
 use rustix::fs::{Mode, RawMode, fchmod};
 
+use super::annotations::Annotations;
 use crate::sys::fs::acl;
 pub(crate) use crate::sys::fs::umask;
 use crate::{Meta, is_refused};
@@ -42,7 +43,7 @@ pub(super) fn mode_in(dir: &Path, all: u32) -> u32 {
     new_mode(all, Meta::of_target(dir).map_or(0, |dir| dir.mode), acl::has_default(dir))
 }
 
-/// The permissions for a file that is written in one directory and then moved to another.
+/// The permissions and annotations for a file that is written in one directory and then moved to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Access {
     /// The permission bits, unless there is an access list.
@@ -50,6 +51,7 @@ pub(crate) struct Access {
     acl: Option<Vec<u8>>,
     user: Option<u32>,
     group: u32,
+    annotations: Annotations,
 }
 
 impl Access {
@@ -63,6 +65,7 @@ impl Access {
             acl: acl::default_of(dir)?,
             user: None,
             group,
+            annotations: Annotations::default(),
         })
     }
 
@@ -73,6 +76,7 @@ impl Access {
             acl: acl::of(file)?,
             user: Some(meta.user),
             group: meta.group,
+            annotations: Annotations::of(file)?,
         })
     }
 
@@ -94,6 +98,7 @@ impl Access {
     }
 
     pub(crate) fn give(&self, file: &File, executable: bool) -> io::Result<()> {
+        self.annotations.give(file)?;
         let meta = Meta::of_file(file)?;
         let grouped = self.give_owners(file, &meta)?;
         let mut mode = self.mode;
@@ -144,7 +149,7 @@ fn with_executable(mode: u32, executable: bool) -> u32 {
 }
 
 /// Whether an operation was carried out. It is no error if the disk has no such attribute, or only lets others set it.
-fn allowed(result: io::Result<()>) -> io::Result<bool> {
+pub(super) fn allowed(result: io::Result<()>) -> io::Result<bool> {
     match result {
         Err(error) if is_refused(&error) => Ok(false),
         result => result.map(|()| true),

@@ -1,6 +1,7 @@
 //! Files and directories on Linux and macOS.
 
 pub(crate) mod access;
+mod annotations;
 pub(crate) mod dir;
 pub(crate) mod error;
 pub(crate) mod file;

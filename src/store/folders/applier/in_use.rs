@@ -4,7 +4,7 @@ use std::cell::OnceCell;
 use std::io;
 use std::path::Path;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use kith_folders::event::Apply;
 use kith_folders::sqlite::{Soundness, may_be_database, soundness};
@@ -106,6 +106,21 @@ impl Programs {
 
     /// Fails if a program uses a file. Where the system allows it, returns a lease that keeps programs out.
     pub fn keep_out<'a>(
+        &self,
+        site: &Site,
+        (place, path): (&Place, &str),
+        outgoing: &'a Outgoing,
+    ) -> Result<Option<Lease<'a>>, Failure> {
+        let lease = self.lease(site, (place, path), outgoing);
+        let lease = lease.inspect_err(|_| site.editors.is_open(path))?;
+        if site.editors.may_be_saving(&place.dir, path, Instant::now())? {
+            return Err(Failure::InUse("an office program".into()));
+        }
+        Ok(lease)
+    }
+
+    /// Fails if a program has a file open.
+    fn lease<'a>(
         &self,
         site: &Site,
         (place, path): (&Place, &str),

@@ -42,6 +42,8 @@ const DIRTY_FOR: Duration = Duration::from_secs(60);
 /// An emptied file counts as being written to for this long. Most programs empty a file before they write its new
 /// content.
 const EMPTY_AFTER: Duration = Duration::from_secs(1);
+/// The system may keep a file's data in memory for this long after a write.
+const UNFLUSHED_FOR: Duration = Duration::from_secs(60);
 /// Deletions wait while the file system loses at least `REMOVED_IN_SAMPLE` files in `REMOVAL_SAMPLE`.
 const REMOVAL_SAMPLE: Duration = Duration::from_millis(200);
 const REMOVED_IN_SAMPLE: u64 = 5;
@@ -477,6 +479,7 @@ impl Inspector<'_> {
             && !state.target.notice.verify
             && state.known() == Some(state.stamp())
             && state.known_content() != kind.content();
+        let is_lost = self.has_lost_its_content(state);
         let is_written = || {
             let (root, path) =
                 (&self.root.site.root, paths::below(Path::new(""), &state.target.path));
@@ -485,11 +488,28 @@ impl Inspector<'_> {
         };
         let abilities = state.place.abilities;
         let is_native = abilities.modes && abilities.dates && abilities.case && abilities.notifies;
-        (is_silent && !is_written()).then_some(if is_native && state.has_writer == Some(false) {
+        let is_certain = is_native && (is_lost || state.has_writer == Some(false));
+        ((is_silent || is_lost) && !is_written()).then_some(if is_certain {
             Damage::Certain
         } else {
             Damage::Possible
         })
+    }
+
+    /// Whether a power failure has left a file empty. The disk then has the times of the write that
+    /// kith has published, but not its data. A program that empties a file gives it later times.
+    fn has_lost_its_content(&self, state: &State) -> bool {
+        let Some(written) = state.row.as_ref().filter(|row| row.kind().bytes() > 0) else {
+            return false;
+        };
+        let (meta, written_ns) = (&state.meta, written.seen().modified_ns);
+        let window_ns = UNFLUSHED_FOR.as_nanos() as i64;
+        let is_that_write = (written_ns.saturating_sub(window_ns)..=written_ns).contains(&meta.modified_ns())
+            && meta.changed_ns() <= written_ns.saturating_add(window_ns)
+            // An unfinished copy has the same date, but is younger.
+            && meta.created_ns.is_none_or(|created_ns| created_ns <= written_ns);
+        let is_from_earlier_run = age(meta.changed_ns()) > self.root.site.running_for();
+        meta.is_file() && meta.bytes == 0 && is_that_write && is_from_earlier_run
     }
 
     fn found(&self, state: State, kind: Kind) -> io::Result<Outcome> {

@@ -1,0 +1,73 @@
+//! What a program has saved survives the ways in which editors save, and power failures.
+
+use std::fs::{self, File};
+use std::time::Duration;
+
+use rustix::fs::{XattrFlags, getxattr, setxattr};
+
+use crate::folders::machine::{converge, mentions, sharing, sync, texts};
+
+#[test]
+#[ignore = "full: slow"]
+fn an_office_program_that_closes_its_document_to_save_it_overwrites_no_waiting_edit() {
+    let [desk, lap] = sharing(["desk", "lap"]);
+    desk.write("letter.odt", "draft");
+    lap.until_has("letter.odt", "draft");
+    let open = File::options().write(true).open(lap.path("letter.odt")).expect("there");
+    lap.write(".~lock.letter.odt#", "user");
+    desk.write("letter.odt", "the desk's paragraph");
+    lap.until("the edit waits", |status| mentions(&status["waiting"], "has it open"));
+
+    drop(open);
+    lap.until("it still waits", |status| mentions(&status["waiting"], "an office program"));
+    lap.write_atomically("letter.odt", "the laptop's paragraph");
+    fs::remove_file(lap.path(".~lock.letter.odt#")).expect("there");
+    let files = converge(&[&desk, &lap]);
+    let mut kept = texts(&files);
+    kept.sort_unstable();
+    assert_eq!(kept, ["the desk's paragraph", "the laptop's paragraph"]);
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_file_that_a_power_failure_has_emptied_is_repaired_but_one_that_a_program_has_emptied_is_not() {
+    let [desk, mut lap] = sharing(["desk", "lap"]);
+    for name in ["unflushed", "emptied"] {
+        lap.write(name, "a text");
+    }
+    sync(&[&lap, &desk]);
+    lap.crash();
+    // The file system has recorded the time of the write, but not its data.
+    let file = File::options().write(true).open(lap.path("unflushed")).expect("there");
+    let written = file.metadata().and_then(|meta| meta.modified()).expect("a date");
+    file.set_len(0).and_then(|()| file.set_modified(written)).expect("emptied");
+    drop(file);
+    let file = File::create(lap.path("emptied")).expect("emptied");
+    file.set_modified(written + Duration::from_millis(100)).expect("a later date");
+    drop(file);
+
+    lap.start();
+    lap.until_has("unflushed", "a text");
+    desk.until_has("emptied", "");
+    sync(&[&lap, &desk]);
+    assert_eq!(desk.read("unflushed").as_deref(), Some("a text"));
+    assert_eq!(lap.status()["repaired"], serde_json::json!(["unflushed"]));
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn the_tags_of_a_file_survive_an_edit_on_another_device_and_do_not_travel() {
+    let [desk, lap] = sharing(["desk", "lap"]);
+    let name = if cfg!(target_os = "macos") { "com.apple.metadata:tags" } else { "user.xdg.tags" };
+    desk.write("photo", "first");
+    lap.until_has("photo", "first");
+    setxattr(lap.path("photo"), name, b"wedding", XattrFlags::empty()).expect("tagged");
+    lap.sh("chmod 400 notes/photo");
+    desk.write("photo", "second");
+    lap.until_has("photo", "second");
+    let mut value = [0; 7];
+    getxattr(lap.path("photo"), name, &mut value).expect("still tagged");
+    assert_eq!(&value, b"wedding");
+    sync(&[&lap, &desk]);
+    assert!(getxattr(desk.path("photo"), name, &mut value).is_err());
+}
