@@ -40,7 +40,10 @@ fn names_are_found_in_any_form_and_patterns_match_files_that_are_not_here() {
         lap.try_folder(&["exclude", "notes/videos", "notes/Bücher/future", "notes/Videos/c"]);
     assert!(done.code == Some(0) && done.stderr.contains("there is Videos"), "{done:?}");
     lap.folder(&["exclude", "notes/Videos"]);
-    assert_eq!(lap.status()["excluded"], json!(["Bu\u{308}cher/future", "Videos", "videos"]));
+    assert_eq!(
+        lap.status()["excluded"],
+        json!(["Bu\u{308}cher/future", "Videos", "Videos/c", "videos"])
+    );
     assert_eq!(lap.status()["included"], json!(["Bu\u{308}cher"]));
     nas.stop();
     assert_refused(lap.try_folder(&["include", "notes/*.jpg"]), "nothing within reach");

@@ -32,7 +32,10 @@ fn the_deepest_rule_wins_down_to_one_file_and_after_a_restart() {
     lap.sh("rm -r notes/a");
     sync(&[&lap, &nas]);
     assert_eq!(nas.files().len(), 8);
-    lap.folder(&["include", "notes"]);
+    lap.folder(&["include", "notes/a", "notes/b"]);
+    sync(&[&nas, &lap]);
+    assert_eq!((lap.files().len(), lap.read("a/y/1")), (7, None));
+    lap.folder(&["include", "notes/a/y/1"]);
     assert_eq!(converge(&[&lap, &nas]).len(), 8);
 }
 
@@ -85,7 +88,7 @@ fn an_include_does_not_bring_back_what_was_deleted_meanwhile() {
     nas.sh("rm notes/old/0 notes/old/1");
     sync(&[&nas, &lap]);
     lap.write("old/1", "edited");
-    lap.folder(&["include", "notes"]);
+    lap.folder(&["include", "notes/old", "notes/large"]);
     let all = converge(&[&lap, &nas]);
     assert_eq!((all.get("old/0"), &*all["old/1"]), (None, "edited"));
 }

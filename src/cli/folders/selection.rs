@@ -18,7 +18,6 @@ use crate::cli::args::SomePaths;
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
-use crate::cli::members::prompt;
 use crate::cli::queries::pretty;
 use crate::cli::table::{self, sentence};
 use crate::cli::terminal_style::print;
@@ -46,7 +45,6 @@ fn for_each_folder(
     CliError::gravest(results.into_iter())
 }
 
-/// Including a kept directory would only publish what is private in it.
 fn to_include(found: &PathMatches) -> Result<Vec<String>, CliError> {
     Ok(without(targets(found)?, &found.kept, "kept already"))
 }
@@ -100,15 +98,14 @@ pub fn include(client: &Client, args: &SomePaths) -> Result<(), CliError> {
                 expected(client.call(&request))
             }
         }));
-        let folders = super::naming::list(client)?;
-
-        let ended = Vec::from_iter(private_below(&folders, &unfreed(&folders, &paths)));
-        if !ended.is_empty() {
-            let warning =
-                format!("this also sends what is excluded or private: {}", first_few(&ended));
-            prompt::warn_unless_unattended(&sentence(&warning), args.json)?;
-        }
         let results = select(client, SelectRule::Include, &paths)?;
+        let left = Vec::from_iter(private_below(&super::naming::list(client)?, &paths));
+        if !left.is_empty() {
+            let left = first_few(&left);
+            print_note(&sentence(&format!(
+                "excluded or private until you include each by name: {left}"
+            )));
+        }
         CliError::gravest(paths.iter().zip(sizes).zip(results).map(|((path, size), done)| {
             let done = done?.result;
             print(&if args.json {
@@ -189,19 +186,6 @@ fn verdict(freed: &Freed, kept: u64, what: &str, remedy: &str) -> Result<(), Cli
         None => (format!("{} must stay", quantity(kept, "file")), remedy),
     };
     Err(CliError::new(Exit::Failed, what, why, remedy))
-}
-
-/// Leaves out the paths whose deepest rule is a free. Including those ends no exclusion.
-fn unfreed(folders: &[Folder], paths: &[String]) -> Vec<String> {
-    let mut is_freed = BTreeMap::new();
-    for one in folders {
-        let others = one.included.iter().chain(&one.excluded).chain(&one.withheld);
-        let rules =
-            one.freed.iter().map(|rule| (rule, true)).chain(others.map(|rule| (rule, false)));
-        is_freed.extend(rules.map(|(rule, freed)| (Path::new(&one.path).join(rule), freed)));
-    }
-    let rule = |path: &String| Path::new(path).ancestors().find_map(|above| is_freed.get(above));
-    paths.iter().filter(|path| rule(path) != Some(&true)).cloned().collect()
 }
 
 /// The excluded and private paths below some others.

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use kith_folders::anchors::{Anchors, DirectoryIdentity};
 use kith_folders::filter::{
-    Filter, Ignoring, Marks, RULES_FILE, RuleFiles, RuleTree, RuleVersions, is_covered,
+    Filter, Ignoring, Marks, RULES_FILE, RuleFiles, RuleTree, RuleVersions,
 };
 use kith_folders::scan::ScanConditions;
 use kith_folders::status::{PATHS_SHOWN, StopReason};
@@ -467,7 +467,7 @@ impl Site {
     ) -> Result<Arc<ScanConditions>, DbError> {
         let guard = &mut *self.guard.lock();
         self.change_privacy(guard, |guard| {
-            guard.saved.withheld.retain(|other| !is_covered(other, paths));
+            guard.saved.withheld.retain(|other| !paths.contains(other));
             self.release_marks(guard);
             guard.tracked.forget_readings("");
         })?;

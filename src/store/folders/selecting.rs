@@ -17,7 +17,7 @@ use super::walk::Walk;
 /// What the user makes of paths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Choice {
-    /// Sync them, even if they are excluded, private or on demand.
+    /// Sync them, even if they are excluded, private or on demand. What is excluded or private below them stays so.
     Include,
     /// Stop syncing them on this device.
     Exclude,
@@ -45,12 +45,8 @@ impl FolderStore {
             return Ok((site.guard.lock().conditions().clone(), refusals));
         }
         if choice == Choice::Include {
-            // Undoing a free must not publish what the free has left private.
-            let (freed, paths): (BTreeSet<_>, _) =
-                paths.into_iter().partition(|path| selection.is_freed(path));
             site.change_selection(|options| {
-                freed.iter().for_each(|path| options.selection.unfree(path));
-                paths.iter().for_each(|path| options.selection.include(path));
+                paths.iter().for_each(|path| options.selection.keep(path))
             })?;
             return Ok((site.follow_inclusion(&paths)?, refusals));
         }

@@ -173,17 +173,14 @@ fn invite_prints_the_command_to_paste_and_a_qr_code_only_on_request() {
 
 #[test]
 #[ignore = "full: slow"]
-fn an_include_asks_before_it_ends_an_exclusion_that_was_not_named() {
+fn an_include_names_the_exclusions_below_it_and_ends_none() {
     let desk = Home::first("desk");
     desk.write("notes/a/key", "secret");
     desk.ok(&["folder", "add", "notes"]);
     desk.ok(&["folder", "exclude", "notes/a/key"]);
-    for (answer, code) in [("n\n", 1), ("y\n", 0)] {
-        let asked = on_terminal(&desk, "kith folder include notes/a", answer);
-        assert!(asked.code == Some(code) && asked.stdout.contains("a/key"), "{asked:?}");
-    }
-    desk.ok(&["folder", "exclude", "notes/a/key"]);
     desk.ok(&["folder", "free", "notes/a"]);
-    let undone = desk.run(&["folder", "include", "notes/a"]);
-    assert!(undone.code == Some(0) && !undone.stderr.contains("a/key"), "{undone:?}");
+    let done = on_terminal(&desk, "kith folder include notes/a", "");
+    assert!(done.code == Some(0) && done.stdout.contains("a/key"), "{done:?}");
+    let status = desk.ok(&["folder", "status", "notes", "--json"]);
+    assert!(status.contains("\"a/key\""), "{status}");
 }

@@ -137,9 +137,11 @@ impl Selection {
             && self.rules_below(path).all(|(_, state)| state == PathState::Kept)
     }
 
-    /// Excludes all at and below a path.
+    /// Excludes all at and below a path. The exclusions below it stay, so that they outlast this one.
     pub fn exclude(&mut self, path: &str) {
-        self.replace(path, PathState::Excluded);
+        let below = self.replace(path, PathState::Excluded).into_iter();
+        self.excluded
+            .extend(below.filter(|(_, old)| *old == PathState::Excluded).map(|(path, _)| path));
     }
 
     /// Includes all at and below a path.
@@ -152,14 +154,9 @@ impl Selection {
         self.replace_synced(path, PathState::OnDemand);
     }
 
-    /// The reverse of [`Selection::free`].
-    pub fn unfree(&mut self, path: &str) {
+    /// Syncs a path. The exclusions below it stay, because only naming a path ends its exclusion.
+    pub fn keep(&mut self, path: &str) {
         self.replace_synced(path, PathState::Kept);
-    }
-
-    /// Whether a path is at or below a freed one.
-    pub fn is_freed(&self, path: &str) -> bool {
-        self.freed.contains(self.rule(path).0)
     }
 
     fn replace_synced(&mut self, path: &str, state: PathState) {
