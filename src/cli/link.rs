@@ -12,6 +12,7 @@ use kith_net::interfaces::is_public;
 use kith_os::net::hints;
 use kith_os::shell::expand_wildcards;
 use kith_os::signals::Signals;
+use kith_settings::{config_home, data_dir, process_environment};
 use kith_store::unix_ms;
 use kith_text::{escape_to, size};
 use serde_json::json;
@@ -33,11 +34,16 @@ const COLUMNS_MAX: usize = 4096;
 /// Runs `share --link`.
 pub fn share(paths: &[PathBuf], args: &LinkArgs, json: bool) -> Result<(), CliError> {
     let mut files = Vec::new();
+    let environment = process_environment();
+    let own = Vec::from_iter(config_home(&environment).into_iter().chain(data_dir(&environment)));
     for path in &expand_wildcards(paths) {
-        let shared = Shared::new(path);
+        let shared = Shared::new(path, &own);
         files.push(
             shared.map_err(|why| failed(format!("cannot share {}", path.display()), why, ""))?,
         );
+    }
+    for line in files.iter().flat_map(|file| &file.held_back) {
+        super::letters::print_note(&format!("skipped: {}", shown(line)));
     }
     let bytes = files.iter().map(|file| file.bytes).sum();
     if args.max_size.is_some_and(|most| bytes > most) {

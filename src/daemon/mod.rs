@@ -244,8 +244,9 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     let secret = random_secret()
         .map_err(|e| failed("cannot read random bytes from the operating system", &e, ""))?;
     let store = open_pieces(settings, state.as_deref())?;
-    let folders =
-        open_folders(state.as_deref(), private_paths(&sources, &loaded, state.as_deref()))?;
+    let private = private_paths(&sources, &loaded, state.as_deref());
+    store.keep_private(private.clone());
+    let folders = open_folders(state.as_deref(), private)?;
     folders.identify(id);
     let replicas = ReplicaStore::open(state.clone());
     let downloads = state.as_ref().map(|state| default_download_dir(state.path(), &sources.env));
@@ -373,7 +374,7 @@ fn open_pieces(settings: &Settings, state: Option<&StateDir>) -> Result<PieceSto
     Ok(store)
 }
 
-/// What no folder may sync or overwrite: the state, configuration and keys of this node, and of the user's other profiles.
+/// What no folder may sync or overwrite, and no share may contain: the state, configuration and keys of this node, and of the user's other profiles.
 fn private_paths(sources: &Sources, loaded: &Loaded, state: Option<&StateDir>) -> Vec<PathBuf> {
     let network = &loaded.settings.network;
     let own = [

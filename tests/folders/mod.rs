@@ -13,6 +13,7 @@ mod efficiency;
 mod freeing;
 mod git;
 mod guards;
+mod handing_out;
 mod life;
 mod liveness;
 mod machine;

@@ -189,7 +189,8 @@ impl From<Rules> for RuleTree {
 }
 
 impl RuleTree {
-    fn insert(&mut self, path: &str, versions: Vec<Rules>) {
+    /// Sets the versions of the rule file at a path.
+    pub fn insert(&mut self, path: &str, versions: Vec<Rules>) {
         let (directory, name) = split(path);
         let layer = if name == RULES_FILE { &mut self.kith } else { &mut self.git };
         if !versions.iter().all(Rules::is_empty) {
@@ -344,6 +345,12 @@ impl Filter {
         self.rules_out_as(path, directory, self.is_tracked(path, directory))
     }
 
+    /// Whether the user holds back this very path, whatever applies to the directories above it.
+    pub fn singles_out(&self, path: &str, directory: bool) -> bool {
+        self.selection.rule(path) == (path, PathState::Excluded)
+            || self.rules.verdict(path, directory, false) == Some(true)
+    }
+
     /// Whether a file must be in [`Filter::tracked`] to be synced, and is synced then.
     pub fn is_synced_only_if_tracked(&self, path: &str) -> bool {
         self.rules_out_as(path, false, false) && !self.rules_out_as(path, false, true)
@@ -437,7 +444,7 @@ pub(super) fn paths_below<'a>(paths: &'a BTreeSet<String>, directory: &str) -> R
 }
 
 /// Whether kith uses this file name itself.
-fn is_reserved(name: &str) -> bool {
+pub fn is_reserved(name: &str) -> bool {
     let prefix = name.get(..TEMPORARY_PREFIX.len());
     name.eq_ignore_ascii_case(OWN_DIRECTORY)
         || prefix.is_some_and(|prefix| prefix.eq_ignore_ascii_case(TEMPORARY_PREFIX))

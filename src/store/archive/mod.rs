@@ -61,6 +61,8 @@ struct Reading {
     checksum: Hasher,
 }
 
+type LeftOut<'a> = dyn FnMut(&Path, bool) -> io::Result<bool> + 'a;
+
 #[derive(Debug)]
 pub struct ZipArchive {
     /// The parent of the archived directory.
@@ -80,7 +82,12 @@ pub struct ZipArchive {
 impl ZipArchive {
     /// An archive of all that is in `dir`, except sockets, devices and kith's own files.
     pub fn of(dir: &Path) -> io::Result<ZipArchive> {
-        let members = members_of(dir)?;
+        ZipArchive::without(dir, &mut |path, _| Ok(path.ends_with(OWN_DIRECTORY)))
+    }
+
+    /// An archive without the entries that `is_left_out` selects by their path, and by whether they are directories.
+    pub fn without(dir: &Path, is_left_out: &mut LeftOut) -> io::Result<ZipArchive> {
+        let members = members_of(dir, is_left_out)?;
         let parent = dir.parent().unwrap_or(dir).to_path_buf();
         let mut archive = ZipArchive {
             parent,
@@ -202,7 +209,7 @@ impl Member {
 }
 
 /// The directory and everything in it, sorted by name. Links are not followed.
-fn members_of(dir: &Path) -> io::Result<Vec<Member>> {
+fn members_of(dir: &Path, is_left_out: &mut LeftOut) -> io::Result<Vec<Member>> {
     let (mut members, mut paths_bytes) = (Vec::new(), 0);
     let name = path_bytes(dir.file_name().unwrap_or_default().as_ref()).to_vec();
     let mut waiting = vec![(dir.to_path_buf(), name)];
@@ -210,6 +217,9 @@ fn members_of(dir: &Path) -> io::Result<Vec<Member>> {
         let named =
             |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
         let meta = Meta::of_path(&path).map_err(named)?;
+        if path != dir && is_left_out(&path, meta.is_dir()).map_err(named)? {
+            continue;
+        }
         let Some(member) = member(&path, &meta, name.clone()).map_err(named)? else { continue };
         if meta.is_dir() {
             let inside = |entry: io::Result<fs::DirEntry>| {
@@ -220,7 +230,6 @@ fn members_of(dir: &Path) -> io::Result<Vec<Member>> {
             let entries = fs::read_dir(&path).map_err(named)?.take(ENTRIES_MAX + 1).map(inside);
             let mut entries: Vec<(PathBuf, Vec<u8>)> =
                 entries.collect::<io::Result<_>>().map_err(named)?;
-            entries.retain(|(path, _)| !path.ends_with(OWN_DIRECTORY));
             entries.sort_by(|a, b| b.cmp(a));
             waiting.extend(entries);
         }

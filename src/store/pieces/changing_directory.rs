@@ -24,7 +24,7 @@ pub(super) fn read(
     walked: Walked,
     progress: Progress,
 ) -> Result<(Loaded, Vec<String>), ShareError> {
-    let Walked { name, place, entries, links, mut left_out } = walked;
+    let Walked { name, place, entries, links, mut left_out, .. } = walked;
     let total = entries.iter().fold(0u64, |sum, (entry, _)| sum.saturating_add(entry.bytes));
     let too_large = || ShareError::TooLarge { path: path.to_owned(), bytes: total };
     let mut reader = Reader {
@@ -202,7 +202,7 @@ mod tests {
         }
         std::fs::create_dir(play.path("d/f")).unwrap();
         let (path, failed) = (play.path("d"), BTreeMap::new());
-        let without = Without { parts: &|_| false, failed: &failed };
+        let without = Without { parts: &|_| false, failed: &failed, own: &[] };
         let (loaded, left_out) =
             read(&path, walk(&path, &without).unwrap(), &always).expect("nothing changes");
         assert_eq!(FileId::of_manifest(&loaded.bytes), play.share("d").file);

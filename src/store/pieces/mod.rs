@@ -36,7 +36,7 @@ mod zeros;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Instant;
 
 pub(super) use catalog::loss;
@@ -140,6 +140,8 @@ pub struct PieceStore(Arc<Inner>);
 struct Inner {
     /// The state directory, absolute.
     dir: Option<PathBuf>,
+    /// The paths of [`PieceStore::keep_private`].
+    own: OnceLock<Vec<PathBuf>>,
     catalog: Catalog,
     items: RwLock<Items>,
     manifests: Mutex<Manifests>,
@@ -232,6 +234,7 @@ impl PieceStore {
         };
         let inner = Inner {
             dir: dir.and_then(|dir| std::path::absolute(dir).ok()),
+            own: OnceLock::new(),
             deliveries: Mutex::new(catalog.deliveries()?),
             catalog,
             items: RwLock::new(rows.into_iter().map(item).collect()),

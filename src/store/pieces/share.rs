@@ -56,6 +56,9 @@ pub enum ShareError {
     /// The path is missing or cannot be read.
     #[error("cannot read {}: {source}", path.display())]
     Unreadable { path: PathBuf, source: io::Error },
+    /// The path is kith's own, or the rules of its folder are unknown.
+    #[error("{} stays on this device: {why}", path.display())]
+    HeldBack { path: PathBuf, why: io::Error },
     /// The directory has too many files.
     #[error(
         "{} has more than {ENTRIES_MAX} files and empty directories; share it in parts, or as an archive",
@@ -116,6 +119,11 @@ pub enum Rehashed {
 }
 
 impl PieceStore {
+    /// Names the settings and keys of this user's nodes, which no share may contain. Only the first call counts.
+    pub fn keep_private(&self, own: Vec<PathBuf>) {
+        self.0.own.get_or_init(|| own);
+    }
+
     /// Hashes a file or directory and adds it to the list of files. The file is not copied, so it must stay where it
     /// is.
     ///
@@ -137,18 +145,22 @@ impl PieceStore {
         let mut failed = BTreeMap::new();
         let mut changes: BTreeMap<String, u32> = BTreeMap::new();
         let mut pieces = Pieces::default();
+        let own = self.0.own.get().map_or(&[][..], Vec::as_slice);
         let mut round = 0;
         loop {
             round += 1;
-            let without = Without { parts: &|found| self.is_part(found), failed: &failed };
+            let without = Without { parts: &|found| self.is_part(found), failed: &failed, own };
             let walked = walk(path, &without)?;
             let (place, left_out) = (walked.place.clone(), walked.left_out.lines());
+            let held_back = walked.held_back.lines();
             if place.directory && round > ROUNDS {
                 let (loaded, left_out) = changing_directory::read(path, walked, progress)?;
-                return self.keep_shared(path, to, loaded, left_out);
+                return self.keep_shared(path, to, loaded, [left_out, held_back].concat());
             }
             let missed = match pieces.read(path, walked, progress)? {
-                Ok(loaded) => return self.keep_shared(path, to, loaded, left_out),
+                Ok(loaded) => {
+                    return self.keep_shared(path, to, loaded, [left_out, held_back].concat());
+                }
                 Err(missed) => missed,
             };
             if !place.directory && round == FILE_ROUNDS {
@@ -436,7 +448,7 @@ impl Pieces {
         walked: Walked,
         progress: Progress,
     ) -> Result<Outcome, ShareError> {
-        let Walked { name, place, entries, links, left_out } = walked;
+        let Walked { name, place, entries, links, left_out, .. } = walked;
         let (entries, stamps): (Vec<_>, Vec<_>) = entries.into_iter().unzip();
         let bytes =
             entries.iter().fold(0u64, |sum, entry: &ManifestEntry| sum.saturating_add(entry.bytes));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use kith_os::{CAPABILITIES, Meta};
 use kith_pieces::ENTRIES_MAX;
@@ -13,6 +13,7 @@ use kith_pieces::names;
 
 use super::place::{Place, Stamp};
 use super::share::ShareError;
+use crate::folders::HeldBack;
 use crate::paths;
 
 /// Maximum number of lines about what was left out.
@@ -27,6 +28,8 @@ pub(super) struct Walked {
     /// The symbolic links, in byte order of their paths.
     pub links: Vec<SymbolicLink>,
     pub left_out: LeftOut,
+    /// What stays here on purpose. Unlike `left_out`, the recipient does not learn of it.
+    pub held_back: LeftOut,
 }
 
 /// What a walk must leave out.
@@ -35,6 +38,8 @@ pub(super) struct Without<'a> {
     pub parts: &'a dyn Fn(&Path) -> bool,
     /// Paths in the manifest that could not be read, with the reason.
     pub failed: &'a BTreeMap<String, String>,
+    /// The settings and keys of this user's nodes.
+    pub own: &'a [PathBuf],
 }
 
 /// Finds all files below a path. [`Walked::left_out`] names the files that cannot be shared. Files that disappear
@@ -55,6 +60,9 @@ pub(super) fn walk(path: &Path, without: &Without) -> Result<Walked, ShareError>
     let mut walk = Walk {
         place: &place,
         without,
+        rules: HeldBack::below(path, without.own)
+            .map_err(|why| ShareError::HeldBack { path: path.to_owned(), why })?,
+        held_back: LeftOut::default(),
         entries: Vec::new(),
         links: Vec::new(),
         left_out: LeftOut::default(),
@@ -66,15 +74,17 @@ pub(super) fn walk(path: &Path, without: &Without) -> Result<Walked, ShareError>
     } else {
         return Err(ShareError::Kind(path.to_owned()));
     }
-    let Walk { mut entries, mut links, left_out, .. } = walk;
+    let Walk { mut entries, mut links, left_out, held_back, .. } = walk;
     links.sort_by(|a, b| a.path.cmp(&b.path));
     entries.sort_by(|(a, _), (b, _)| a.path.as_bytes().cmp(b.path.as_bytes()));
-    Ok(Walked { name, place, entries, links, left_out })
+    Ok(Walked { name, place, entries, links, left_out, held_back })
 }
 
 struct Walk<'a> {
     place: &'a Place,
     without: &'a Without<'a>,
+    rules: HeldBack,
+    held_back: LeftOut,
     entries: Vec<(ManifestEntry, Stamp)>,
     links: Vec<SymbolicLink>,
     left_out: LeftOut,
@@ -172,6 +182,9 @@ impl Walk<'_> {
                     }
                 };
                 let at = child.path();
+                if self.holds_back(&child) {
+                    continue;
+                }
                 let name = paths::shared(child.file_name());
                 let below = name.and_then(|name| {
                     let below = if root { name } else { format!("{dir}/{name}") };
@@ -194,6 +207,23 @@ impl Walk<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Whether an entry stays here. If its rules cannot be read, it does.
+    fn holds_back(&mut self, child: &fs::DirEntry) -> bool {
+        let at = child.path();
+        let why = match child.file_type().and_then(|kind| self.rules.why(&at, kind.is_dir())) {
+            Ok(None) => return false,
+            Ok(Some(why)) => why,
+            Err(error) if vanished(&error) => return true,
+            Err(error) => {
+                self.leave_out(&at, &cannot_read(&error));
+                return true;
+            }
+        };
+        let path = at.strip_prefix(&self.place.root).unwrap_or(&at);
+        self.held_back.add(path.display().to_string(), why);
+        true
     }
 
     fn child(&mut self, at: &Path, below: String, meta: &Meta, ahead: &mut Vec<String>) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use kith_folders::filter::RuleVersions;
+use kith_folders::filter::{Filter, RuleVersions, Selection};
 use kith_folders::{FolderId, OWN_DIRECTORY};
 use kith_os::{Dir, unless_gone};
 use kith_pieces::names::check_path;
@@ -15,6 +15,7 @@ use crate::database::{decode, encode};
 
 /// The file in [`OWN_DIRECTORY`] with the [`Record`].
 const RECORD: &[u8] = b"private";
+const NEXT_RECORD: &[u8] = b"private.new";
 /// A longer file counts as damaged.
 const RECORD_BYTES_MAX: usize = 256 << 20;
 
@@ -26,11 +27,37 @@ struct Record {
     privacy: Privacy,
 }
 
+fn read_record(root: &Dir) -> io::Result<Option<Vec<u8>>> {
+    let own = root.child(OWN_DIRECTORY.as_bytes())?;
+    // While the record is replaced, the next one is complete, and may get the name at any moment.
+    for name in [RECORD, NEXT_RECORD, RECORD] {
+        if let Some(file) = unless_gone(own.open_file(name))? {
+            return file.read_at_most(RECORD_BYTES_MAX).map(Some);
+        }
+    }
+    Ok(None)
+}
+
+/// What the record in a folder keeps from other devices.
+pub(in crate::folders) fn recorded_filter(root: &Dir) -> io::Result<Filter> {
+    let Some(bytes) = read_record(root)? else { return Ok(Filter::default()) };
+    let record =
+        decode::<Record>(&bytes).ok_or_else(|| io::Error::other("its record is damaged"))?;
+    Ok(Filter {
+        rules: record.privacy.files.tree(RuleVersions::Replaced),
+        ignoring: record.privacy.ignoring,
+        selection: Selection {
+            excluded: &record.excluded | &record.withheld,
+            ..Selection::default()
+        },
+        ..Filter::default()
+    })
+}
+
 impl Site {
     /// Compares the record with the state. If the record is newer, what it kept private stays so.
     pub(super) fn compare_record(&self, guard: &mut Guard, root: &Dir) -> io::Result<()> {
-        let file = unless_gone(root.child(OWN_DIRECTORY.as_bytes())?.open_file(RECORD))?;
-        let bytes = file.map(|file| file.read_at_most(RECORD_BYTES_MAX)).transpose()?;
+        let bytes = read_record(root)?;
         // The state is saved first, so a record that a crash has cut short has nothing to add.
         let record = bytes.and_then(|bytes| decode::<Record>(&bytes));
         match record.filter(|record| record.folder == self.id) {
@@ -65,13 +92,11 @@ impl Site {
     pub(super) fn write_record(&self, guard: &Guard) -> io::Result<()> {
         let root = self.open_marked().map_err(|_| io::Error::other("the folder is missing"))?;
         let own = root.child(OWN_DIRECTORY.as_bytes())?;
-        if unless_gone(own.stat(RECORD))?.is_some() {
-            own.remove_file(RECORD)?;
-        }
+        let remove = |name| unless_gone(own.remove_file(name)).map(drop);
         if !self.filter(guard, RuleVersions::Replaced).has_rules()
             && !guard.privacy.ignoring.gitignore
         {
-            return Ok(());
+            return remove(NEXT_RECORD).and(remove(RECORD));
         }
         let excluded = self.options.lock().selection.excluded.clone();
         let record = Record {
@@ -80,9 +105,13 @@ impl Site {
             withheld: guard.saved.withheld.clone(),
             privacy: guard.privacy.clone(),
         };
-        let file = own.create_file(RECORD)?;
+        // `send` reads the record without a lock, and must never find none.
+        remove(NEXT_RECORD)?;
+        let file = own.create_file(NEXT_RECORD)?;
         file.write_at(&encode(&record), 0)?;
-        file.sync()
+        file.sync()?;
+        remove(RECORD)?;
+        own.rename(NEXT_RECORD, &own, RECORD)
     }
 }
 
