@@ -374,7 +374,8 @@ fn open_pieces(settings: &Settings, state: Option<&StateDir>) -> Result<PieceSto
     Ok(store)
 }
 
-/// What no folder may sync or overwrite, and no share may contain: the state, configuration and keys of this node, and of the user's other profiles.
+/// What no folder may sync or overwrite, and no share may contain: the state, configuration and
+/// keys of this node, and of the user's other profiles.
 fn private_paths(sources: &Sources, loaded: &Loaded, state: Option<&StateDir>) -> Vec<PathBuf> {
     let network = &loaded.settings.network;
     let own = [

@@ -31,7 +31,7 @@ pub fn write_letter_events(mail: &MailView, told: u64, text: &mut String) -> u64
             }
             LetterEvent::StateChanged { id, to, state, why } => {
                 let (id, to, why) = (HexLetter(*id), HexId(*to), why.clone());
-                event("outbox", OutboxEvent { id, to, state: (*state), why, at_ms }, text);
+                event("outbox", OutboxEvent { id, to, state: *state, why, at_ms }, text);
             }
         }
         told = news.number;

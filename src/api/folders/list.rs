@@ -97,7 +97,7 @@ pub(crate) fn described(shown: ShownFolder, view: &View) -> Folder {
         members,
         local_changes: row.local.count as u64,
         local_paths: changes(row.local.paths),
-        holds: row.holds.into_iter().collect(),
+        holds: row.holds,
         alerts: row.alerts.into_iter().filter(|alert| !alert.dismissed).map(Into::into).collect(),
         after_removal: row.after_removal.into_iter().map(Into::into).collect(),
         repaired: row.repaired,

@@ -18,8 +18,7 @@ pub use deliveries::{AskReceive, Deliveries, Delivery};
 pub use events::{Ends, FolderEvent, Gone, Level, LogLine, Whole};
 use kith_actors::messages;
 use kith_mesh::NodeId;
-use kith_mesh::peers::Evidence;
-use kith_mesh::peers::Nat;
+use kith_mesh::peers::{Evidence, Nat};
 use kith_mesh::tags::Tags;
 use kith_mesh::view::{self, LinkView, NodeView, View};
 pub use letters::{

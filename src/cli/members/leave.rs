@@ -27,7 +27,7 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
 /// ended.
 const DIALS_MAX: usize = 8;
 const DIAL_EVERY: Duration = Duration::from_secs(3);
-const DIAL_AWAITED: Duration = Duration::from_millis(250);
+const DIAL_AWAITED: Duration = Duration::from_secs(1);
 
 /// Removes this device from the member list, forgets the other devices, and stops the daemon.
 ///
@@ -127,18 +127,19 @@ fn await_confirmation(client: &Client, own: &Member) -> Result<String, CliError>
     let mut dialled = Instant::now();
     let found = poll(CONFIRM_TIMEOUT, || {
         let peers = client.call(&op::peers())?.peers;
-        // The daemon's own next dial may be far off.
-        if dialled.elapsed() >= DIAL_EVERY {
-            for addr in peers.iter().filter_map(|peer| peer.addr).take(DIALS_MAX) {
-                let ask = AskConnect { addr: addr.to_string() };
-                // A refusal is the hoped-for result, and shows among the peers.
-                let _ = client.within(DIAL_AWAITED).reply(&op::connect(&ask));
-            }
-            dialled = Instant::now();
+        if let Some(peer) = peers.iter().find(|peer| knows(peer)) {
+            return Ok(Some(name_or_address(peer)));
         }
-        Ok(peers.into_iter().find(knows))
+        // The daemon's own next dial may be far off.
+        if dialled.elapsed() < DIAL_EVERY {
+            return Ok(None);
+        }
+        let mut dialable = peers.iter().filter(|peer| peer.addr.is_some()).take(DIALS_MAX);
+        let refuser = dialable.find(|peer| refuses(client, peer)).map(name_or_address);
+        dialled = Instant::now();
+        Ok(refuser)
     })?;
-    found.map(|peer| peer.label).ok_or_else(|| {
+    found.ok_or_else(|| {
         let why =
             "it is recorded here, and kith keeps running to tell the first device that it reaches";
         let remedy = format!(
@@ -152,6 +153,20 @@ fn await_confirmation(client: &Client, own: &Member) -> Result<String, CliError>
             &remedy,
         )
     })
+}
+
+/// Dials a peer, and tells whether it refuses this device as removed. The refusal of a dial by
+/// address shows only in the reply, not among the peers.
+fn refuses(client: &Client, peer: &Peer) -> bool {
+    let Some(addr) = peer.addr else { return false };
+    let ask = AskConnect { addr: addr.to_string() };
+    let reply = client.within(DIAL_AWAITED).reply(&op::connect(&ask));
+    reply.is_err_and(|error| error.in_short().contains(REFUSED_AS_REMOVED))
+}
+
+fn name_or_address(peer: &Peer) -> String {
+    let address = peer.addr.filter(|_| peer.label.is_empty());
+    address.map_or_else(|| peer.label.clone(), |addr| addr.to_string())
 }
 
 /// Whether a node that has left will be back in the network after its next start, and how to prevent that.

@@ -59,7 +59,7 @@ pub fn forwards(all: &Forwards, style: TerminalStyle) -> String {
             open(forward.connections, forward.interrupted).into(),
             size(forward.bytes_sent).into(),
             size(forward.bytes_received).into(),
-            variant_name(forward.source).to_owned().into(),
+            variant_name(forward.source).into(),
         ]);
     }
     for forward in &all.stdio {
@@ -71,7 +71,7 @@ pub fn forwards(all: &Forwards, style: TerminalStyle) -> String {
             open(forward.connections, forward.interrupted).into(),
             size(forward.bytes_sent).into(),
             size(forward.bytes_received).into(),
-            variant_name(ForwardSource::Temporary).to_owned().into(),
+            variant_name(ForwardSource::Temporary).into(),
         ]);
     }
     let mut text = if all.forwards.is_empty() && all.stdio.is_empty() {
@@ -101,7 +101,7 @@ pub fn offers(all: &Forwards, style: TerminalStyle) -> String {
             if clients.is_empty() { "-".into() } else { clients.join(", ") }.into(),
             size(offer.bytes_sent).into(),
             size(offer.bytes_received).into(),
-            variant_name(offer.source).to_owned().into(),
+            variant_name(offer.source).into(),
         ]);
     }
     note(&mut notes, "saved forwards and offers", all.problem.as_ref());

@@ -3,8 +3,7 @@ use kith_api::path::cheapest;
 use kith_api::requests::Ping;
 use kith_api::samples::{self, id, linked, view};
 use kith_api::shapes::Path;
-use kith_mesh::peers::Evidence;
-use kith_mesh::peers::LinkPhase;
+use kith_mesh::peers::{Evidence, LinkPhase};
 
 use super::*;
 

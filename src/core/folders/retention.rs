@@ -44,7 +44,8 @@ pub enum Rank {
     Intermediate,
     /// The loser of a conflict.
     Notable,
-    /// The newest version of a path after its first day. It outlasts the default cap, but not one that the user has set.
+    /// The newest version of a path after its first day. It outlasts the default cap, but not one
+    /// that the user has set.
     Previous,
     /// The newest version of a path on its first day. It outlasts the size cap, but makes room for incoming files.
     Fresh,

@@ -128,6 +128,24 @@ fn leave_removes_a_device_only_on_request_and_succeeds_only_if_another_device_kn
 
 #[test]
 #[ignore = "full: slow"]
+fn leave_gets_its_confirmation_although_the_daemon_would_dial_only_much_later() {
+    let desk = Home::first("desk");
+    let nas = desk.add("nas");
+    desk.ok(&["remove", "nas", "--yes"]);
+    wait_until("the removal", || role(&nas, "nas") == "removed");
+    desk.ok(&["stop"]);
+    nas.ok(&["restart"]);
+    // The pauses between its dials grow meanwhile.
+    for _ in 0..2 {
+        assert_eq!(nas.run(&["leave", "--yes"]).code, Some(4));
+    }
+    desk.ok(&["up"]);
+    let left = nas.ok(&["leave", "--yes"]);
+    assert!(left.contains("nas has left") && !left.contains("confirmed by )"), "{left}");
+}
+
+#[test]
+#[ignore = "full: slow"]
 fn leave_succeeds_on_a_terminal_at_which_nobody_answers() {
     let desk = Home::first("desk");
     let nas = desk.add("nas");
