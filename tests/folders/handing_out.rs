@@ -98,7 +98,7 @@ fn a_link_offers_no_held_back_file_even_while_kith_is_stopped() {
     desk.stop();
     let whole = kith_store::archive::ZipArchive::of(&desk.at("notes")).expect("readable").bytes();
     let link = kith::link::Shared::new(&desk.at("notes"), &[]).expect("readable");
-    let root = kith_os::canonical(&desk.at("notes")).expect("there");
+    let root = kith_os::canonical(desk.at("notes")).expect("there");
     let paths = link.held_back.iter().map(|line| line.split_once(": ").expect("a reason").0);
     let paths = Vec::from_iter(paths.map(|path| Path::new(path).strip_prefix(&root).expect("in")));
     assert_eq!(paths, [".kith", "site/.env", "site/hush-drafts", "site/hush.key"].map(Path::new));

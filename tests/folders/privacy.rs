@@ -199,6 +199,10 @@ fn system_a_private_path_that_is_itself_renamed_stays_private_on_a_disk_without_
     desk.write("blank/form", "edited");
     desk.folder(&["include", "notes/journal"]);
     sync(&[&desk, &guest]);
+    // It may be any of the private files that look the same and have left their paths.
+    assert_eq!(guest.read("journal/1"), None);
+    desk.folder(&["include", "notes/journal/1"]);
+    sync(&[&desk, &guest]);
     let all = ["about", "blank/form", "journal/0", "journal/1", "journal/2"];
     assert_eq!(names(&guest.files()), all);
     assert_eq!(guest.read("blank/form").as_deref(), Some("edited"));

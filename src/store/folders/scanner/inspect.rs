@@ -479,7 +479,6 @@ impl Inspector<'_> {
             && !state.target.notice.verify
             && state.known() == Some(state.stamp())
             && state.known_content() != kind.content();
-        let is_lost = self.has_lost_its_content(state);
         let is_written = || {
             let (root, path) =
                 (&self.root.site.root, paths::below(Path::new(""), &state.target.path));
@@ -488,6 +487,8 @@ impl Inspector<'_> {
         };
         let abilities = state.place.abilities;
         let is_native = abilities.modes && abilities.dates && abilities.case && abilities.notifies;
+        // Other disks round times, so a later change can look like the published write.
+        let is_lost = is_native && self.has_lost_its_content(state);
         let is_certain = is_native && (is_lost || state.has_writer == Some(false));
         ((is_silent || is_lost) && !is_written()).then_some(if is_certain {
             Damage::Certain
