@@ -384,12 +384,7 @@ impl Folder {
         self.save_state_now(turn);
         let mut lost = Vec::new();
         for (path, want) in self.puller.wants.iter_mut() {
-            if want.remove_holder(peer)
-                && want.holders.is_empty()
-                && want.origin == Origin::Remote
-                && !want.is_applying()
-                && !want.pinned
-            {
+            if want.remove_holder(peer) && want.is_abandoned() {
                 lost.push(path.clone());
             }
         }

@@ -719,7 +719,13 @@ impl Folder {
             && !turn.requests.is_full(self.id, turn.now, self.puller.wants.manner(&next.1))
         {
             let path = &last.insert(next).1;
-            if self.puller.wants.get(path).is_some_and(|want| want.sources().is_empty()) {
+            let want = self.puller.wants.get(path);
+            if want.is_some_and(Want::is_abandoned) {
+                // Its last holder left while the disk was making the change, which then failed. A
+                // member that has the entry offers it again.
+                self.drop_want(path, turn);
+                self.recheck(turn);
+            } else if want.is_some_and(|want| want.sources().is_empty()) {
                 self.fail(path, "no connected member can provide this version", true, turn);
             } else if self.puller.request_parts(self.id, path, turn) {
                 self.puller.wants.reindex(path);

@@ -140,6 +140,14 @@ impl Want {
         &self.holders[self.lacking..]
     }
 
+    /// Whether nobody offers this change any more, and nothing here depends on it.
+    pub fn is_abandoned(&self) -> bool {
+        self.holders.is_empty()
+            && self.origin == Origin::Remote
+            && !self.is_applying()
+            && !self.pinned
+    }
+
     pub fn add_holder(&mut self, peer: Holder) {
         self.remove_holder(&peer);
         self.holders.push(peer);

@@ -2,8 +2,9 @@
 
 use super::*;
 use crate::folder::puller::rules::{self, Offer, Response, Start};
-use crate::folder::wants::Origin;
+use crate::folder::wants::{Origin, Stage};
 use crate::holder::Holder;
+use crate::layout::Part;
 use crate::member::Untaken;
 
 #[test]
@@ -88,6 +89,32 @@ fn a_want_begins_unless_a_rule_says_why_not() {
             folder.puller.start((path, want), false, &folder.publisher, &folder.view(), turn)
         });
         assert_eq!(decided, (start, cause), "{path}");
+    }
+}
+
+#[test]
+fn a_change_that_nobody_offers_any_more_is_dropped_instead_of_failing() {
+    let member = Holder::Member(NodeId([3; 32]));
+    for (holders, origin, is_kept) in [
+        (vec![], Origin::Remote, false),
+        (vec![member], Origin::Remote, true),
+        (vec![], Origin::Revert, true),
+    ] {
+        let mut bench = Bench::new(2);
+        let (path, entry) = (FolderPath::from("1"), later(file(5)));
+        let content = entry.kind.content().unwrap();
+        let wants = &mut bench.folder.puller.wants;
+        wants.insert(path.clone(), entry, holders, origin);
+        wants.set_stage(&path, Stage::Preparing);
+        wants.get_mut(&path).unwrap().mark_lacking(&member);
+        bench.change(|folder, turn| {
+            folder.prepared(&path, content, vec![Part::Piece(0)], turn);
+            folder.request(turn)
+        });
+        match bench.folder.puller.wants.get(&path).map(|want| &want.stage) {
+            Some(Stage::Waiting { why, .. }) if is_kept => assert!(why.contains("no connected")),
+            stage => assert_eq!((stage.is_some(), is_kept), (false, false)),
+        }
     }
 }
 
