@@ -26,7 +26,8 @@ impl<M: Request, A: Handler<M, Context: ToEnvelope<A, M>>> Serves<M> for &Addr<A
     }
 }
 
-/// The API's way to the actors. It knows only their messages, so tests can put a fake in their place.
+/// The API's way to the actors. It knows only their messages, so tests can put a fake in their
+/// place.
 pub struct Services {
     pub recipients: Recipients,
     /// The hooks, and the events that they run on.

@@ -106,8 +106,8 @@ fn twin_of(ip: IpAddr) -> Option<IpAddr> {
     }
 }
 
-/// Starts the API on sockets that are already bound. The API refuses requests once `drain` has begun. Must be
-/// called inside an actix system.
+/// Starts the API on sockets that are already bound. The API refuses requests once `drain` has
+/// begun. Must be called inside an actix system.
 pub fn serve(
     endpoint: Endpoint,
     services: Services,

@@ -2,7 +2,8 @@
 //! them. Fields may be added, never renamed.
 //!
 //! Where the type of a core already is what clients need, a shape uses it instead of a copy. Such a
-//! type derives `ToSchema`, so a change to it shows in `web/openapi.json` and fails that file's test.
+//! type derives `ToSchema`, so a change to it shows in `web/openapi.json` and fails that file's
+//! test.
 
 mod deliveries;
 mod events;

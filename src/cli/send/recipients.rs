@@ -14,8 +14,8 @@ const NAMES_MAX: usize = 64;
 const NOTHING_SENT: &str = "nothing was sent";
 const LEAVE_OUT: &str = "leave it out of the recipients";
 
-/// One name for each device in `to`. Fails if a name in a list is wrong, or is an encrypted replica without
-/// `allows_replicas`; a single name is checked when it is used.
+/// One name for each device in `to`. Fails if a name in a list is wrong, or is an encrypted replica
+/// without `allows_replicas`; a single name is checked when it is used.
 pub fn checked<'a>(
     client: &Client,
     to: &'a str,
