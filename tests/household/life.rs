@@ -320,7 +320,12 @@ impl Life<'_> {
                 && rows(&house.devices[new].get("folders"), "offers").len() < folders.len();
             Vec::from_iter(lacks.then(|| "has not been offered the folders".into()))
         });
-        self.house.devices[new].tell(&["folder", "accept", "--all"]);
+        // Every member offers its folders to a successor. The NAS may be the first, and it is meant to read this one.
+        for folder in folders {
+            let accept = ["folder", "accept", folder];
+            let plain: &[&str] = if *folder == FOLDER { &["--plain"] } else { &[] };
+            self.house.devices[new].tell(&[&accept[..], plain].concat());
+        }
         self.house.settle();
     }
 

@@ -41,19 +41,22 @@ pub fn directory_name(offered: &str) -> &str {
 pub const FALLBACK_NAME: &str = "folder";
 
 impl Folders {
-    /// The offers that wait for the user, one for each folder. An offer with the `Write` key comes before others.
+    /// The offers that wait for the user, one for each folder. Several members offer a folder to the successor of a
+    /// device. An offer that lets no replica in then comes first, and after that one with the `Write` key.
     pub fn offers(&self) -> Vec<OfferRow> {
+        let rank = |row: &OfferRow| (!row.from_replica, row.offer.key.writes());
         let mut rows: BTreeMap<FolderId, OfferRow> = BTreeMap::new();
         for ((from, id), Received { offer, reply }) in &self.sharing.book.received {
             let here = self.folders.get(id).map(|folder| folder.key);
-            let best = rows.get(id).map(|row| row.offer.key).or(here);
-            let better = best.is_none_or(|key| offer.key.writes() && !key.writes());
-            if better && *reply == OfferReply::Pending {
-                let size = self.sharing.sizes.heard.get(&(*from, *id)).copied();
-                let upgrade = here.is_some();
-                let from_replica = !upgrade && self.is_replica(from);
-                let row =
-                    OfferRow { from: *from, offer: offer.clone(), upgrade, from_replica, size };
+            let is_news = here.is_none_or(|key| offer.key.writes() && !key.writes());
+            if !is_news || *reply != OfferReply::Pending {
+                continue;
+            }
+            let size = self.sharing.sizes.heard.get(&(*from, *id)).copied();
+            let upgrade = here.is_some();
+            let from_replica = !upgrade && self.is_replica(from);
+            let row = OfferRow { from: *from, offer: offer.clone(), upgrade, from_replica, size };
+            if rows.get(id).is_none_or(|best| rank(&row) > rank(best)) {
                 rows.insert(*id, row);
             }
         }

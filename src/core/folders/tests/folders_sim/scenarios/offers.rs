@@ -293,6 +293,25 @@ fn a_ticket_lets_a_replica_in_only_after_the_user_has_named_it() {
 }
 
 #[test]
+fn the_offer_of_a_replica_does_not_hide_that_of_another_member() {
+    for (replica, member) in [(0, 1), (1, 0)] {
+        play(members(2), move |world| {
+            let new = world.add_stranger();
+            make_replica_of_another_folder(world, replica);
+            let senders = |world: &World| {
+                Vec::from_iter(world.offers(new).iter().map(|row| (row.from, row.from_replica)))
+            };
+            world.share(replica, new, FolderGrant::Write);
+            world.wait();
+            assert_eq!(senders(world), [(id_of(replica), true)]);
+            world.share(member, new, FolderGrant::Write);
+            world.wait();
+            assert_eq!(senders(world), [(id_of(member), false)]);
+        });
+    }
+}
+
+#[test]
 fn a_member_that_becomes_the_replica_of_another_folder_goes_on_syncing() {
     play(members(2), |world| {
         make_replica_of_another_folder(world, 1);
