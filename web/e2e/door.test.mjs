@@ -1,6 +1,7 @@
 // Who gets in, what the page may do, and what is shown when the daemon is not there.
 
 import assert from "node:assert/strict";
+import { createHmac } from "node:crypto";
 import { test } from "node:test";
 import { Visit } from "./harness/browser.mjs";
 import { suite } from "./harness/suite.mjs";
@@ -12,6 +13,19 @@ const gate = (page) => page.locator("#gate:not([hidden])");
 const stream = (page) => page.locator("#stream").getAttribute("data-stream");
 const REFUSED = /the server responded with a status of 401/;
 const GONE = /net::ERR_/;
+
+/** Runs in a page: the texts that a script can take from the session's storage, and whether each stored key can be exported. */
+async function readStorage() {
+  const result = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
+  const values = Object.entries(localStorage).filter(([name]) => /key|seed/.test(name)).map(([, value]) => value);
+  for (const { name } of await indexedDB.databases()) {
+    const database = await result(indexedDB.open(name));
+    for (const store of database.objectStoreNames) values.push(...(await result(database.transaction(store).objectStore(store).getAll())));
+  }
+  const exports = (key) => crypto.subtle.exportKey("raw", key).then(() => true, () => false);
+  const keys = await Promise.all(values.filter((value) => value instanceof CryptoKey).map(exports));
+  return { texts: values.filter((value) => !(value instanceof CryptoKey)), keys };
+}
 
 test("the link lets in, its key leaves the address bar, and a reload needs no new one", world.page({ enter: false }, async (visit, t, five) => {
   const { page } = visit;
@@ -81,8 +95,7 @@ test("who signs out hears nothing any more; a new link in the same tab lets in a
   await until("signed out", async () => (await gate(page).count()) === 1);
   await ended;
   await until("nothing behind the gate has the keyboard", () => page.evaluate(() => document.activeElement === document.body));
-  const key = await page.evaluate(() => localStorage.getItem("kith-page-key") ?? localStorage.getItem("kith-seed"));
-  assert.equal(key, null);
+  assert.deepEqual(await page.evaluate(readStorage), { texts: [], keys: [] });
   const status = await page.evaluate(() => fetch("/api/v1/status").then((answer) => answer.status));
   assert.equal(status, 401);
   await enterAgain(visit, five);
@@ -125,6 +138,27 @@ test("without the daemon the page says so, and stays signed in across its restar
   assert.equal(replayed, 401, "what it sent meanwhile is useless");
   await page.reload();
   await until("all are listed", async () => (await page.locator("[data-device]").count()) === 4);
+}));
+
+test("what another page reads at this address while the daemon is stopped is useless afterwards", world.page({}, async (visit, t, five) => {
+  const { page } = visit;
+  const { origin } = five.alice;
+  visit.allow(REFUSED, GONE);
+  await five.alice.kill();
+  await page.route(`${origin}/`, (route) => route.fulfill({ contentType: "text/html", body: "<title>other</title>" }), { times: 1 });
+  await page.reload();
+  assert.equal(await page.title(), "other");
+  const { texts, keys } = await page.evaluate(readStorage);
+  assert.deepEqual([texts.length, keys], [1, [false]]);
+  const Cookie = (await visit.context.cookies()).map(({ name, value }) => `${name}=${value}`).join("; ");
+
+  await five.alice.start();
+  const ask = (key) => fetch(`${origin}/api/v1/status`, { headers: { Cookie, "X-Kith-Page": key } });
+  const refused = await ask(texts[0]);
+  const derived = createHmac("sha256", texts[0]).update(refused.headers.get("X-Kith-Run")).digest("hex");
+  assert.deepEqual([refused.status, (await ask(derived)).status], [401, 401]);
+  await page.reload();
+  await until("the user is still signed in", async () => (await page.locator("[data-device]").count()) === 4);
 }));
 
 test("when only the connection was lost the page goes on by itself", async (t) => {

@@ -1,5 +1,6 @@
 // The client of the control API: the session's header, and errors.
 
+import * as database from "idb-keyval";
 import type { Problem } from "./shapes";
 
 const BASE = "/api/v1/";
@@ -15,9 +16,13 @@ export class Refused extends Error {
 
 let over: (() => void) | null = null;
 
-export function useKey(key: string, seed: string): void {
+const utf8 = (text: string): BufferSource => new TextEncoder().encode(text);
+
+/** Stores a new session. The seed becomes a key that no script can export, because another user may serve a false page
+ *  at this address while kith is stopped. */
+export async function useKey(key: string, seed: string): Promise<void> {
+  await database.set(SEED, await crypto.subtle.importKey("raw", utf8(seed), { name: "HMAC", hash: "SHA-256" }, false, ["sign"]));
   localStorage.setItem(STORED, key);
-  localStorage.setItem(SEED, seed);
 }
 
 /** The page key of the session; empty if there is none. */
@@ -25,9 +30,9 @@ export function storedKey(): string {
   return localStorage.getItem(STORED) ?? "";
 }
 
-export function dropKey(): void {
+export async function dropKey(): Promise<void> {
   localStorage.removeItem(STORED);
-  localStorage.removeItem(SEED);
+  await database.del(SEED);
 }
 
 export function whenOver(call: () => void): void {
@@ -37,16 +42,14 @@ export function whenOver(call: () => void): void {
 /** Whether the session has ended. A sign-out on this device withdraws the host names of other devices, hence 421. */
 export const isOver = ({ status }: Response): boolean => status === 401 || status === 421;
 
-/** Derives the page key for a run of the daemon. The seed is never sent, because another user may have the port while
- *  kith is stopped. */
-async function renewKey(run: string | null): Promise<void> {
-  const seed = localStorage.getItem(SEED);
-  if (!run || !seed) return;
-  const encoder = new TextEncoder();
-  const key = await crypto.subtle.importKey("raw", encoder.encode(seed), { name: "HMAC", hash: "SHA-256" }, false, ["sign"]);
-  const mac = new Uint8Array(await crypto.subtle.sign("HMAC", key, encoder.encode(run)));
+/** Replaces a refused page key with the one for this run of the daemon. */
+async function renewKey(refused: string, run: string | null): Promise<void> {
+  if (!refused || !run) return;
+  const seed = await database.get<CryptoKey>(SEED);
+  if (!seed) return;
+  const mac = new Uint8Array(await crypto.subtle.sign("HMAC", seed, utf8(run)));
   // Another tab may have signed in or out meanwhile.
-  if (seed === localStorage.getItem(SEED)) useKey(Array.from(mac, (byte) => byte.toString(16).padStart(2, "0")).join(""), seed);
+  if (refused === storedKey()) localStorage.setItem(STORED, Array.from(mac, (byte) => byte.toString(16).padStart(2, "0")).join(""));
 }
 
 /** Sends a request with the page key, and again if a restart or another tab has changed that key. */
@@ -61,7 +64,7 @@ export async function send(path: string, init: RequestInit = {}): Promise<Respon
     });
   let answer = await ask();
   if (answer.status === 401) {
-    await renewKey(answer.headers.get("X-Kith-Run"));
+    await renewKey(sent, answer.headers.get("X-Kith-Run"));
     if (storedKey() !== sent) answer = await ask();
   }
   if (isOver(answer) && path !== "session") over?.();

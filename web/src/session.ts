@@ -17,7 +17,7 @@ export async function enter(): Promise<string | null> {
     history.replaceState(null, "", location.pathname + location.search);
     try {
       const opened = await post<Session>("session", { key });
-      useKey(opened.page_key, opened.seed);
+      await useKey(opened.page_key, opened.seed);
       return opened.id;
     } catch {
       // The key may be used up because the page was reloaded. The session may still be valid.
@@ -35,6 +35,6 @@ export async function leave(): Promise<void> {
   try {
     await remove("session");
   } finally {
-    dropKey();
+    await dropKey();
   }
 }

@@ -6,7 +6,7 @@
 //!
 //! While the daemon is stopped, an open tab sends both to whoever has the port. So a page key is
 //! valid for one *run* of the API. The page derives the next one from the run's random name and the
-//! session's seed, which it never sends. Keys of links end with the run, too.
+//! session's seed, which no script can read. Keys of links end with the run, too.
 //!
 //! A key or session that was made through a member's grant works only through that grant, and one that was made on this
 //! machine only here.
