@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use kith_store::archive::ZipArchive;
-use kith_store::folders::HeldBack;
+use kith_store::folders::{HeldBack, IncompleteDatabase};
 use kith_store::local_files;
 
 /// The size of the chunks in which files are read.
@@ -65,6 +65,11 @@ impl Shared {
         }
         if !self.path.is_file() {
             return Err(io::Error::other("it is not a regular file"));
+        }
+        if IncompleteDatabase::at(&self.path).is_some() {
+            let why =
+                "it is a database whose latest changes are in its log; close its program first";
+            return Err(io::Error::other(why));
         }
         let (file, bytes, version) = local_files::open(&self.path)?;
         Ok(Source::File { file, left: bytes, version })

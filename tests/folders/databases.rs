@@ -253,3 +253,22 @@ fn system_the_download_of_an_open_database_has_its_rows_and_follows_http() {
     assert!(curl("--head").contains(&format!("content-length: {bytes}\r")));
     assert!(curl("-i -r 9999999-").contains(&format!("content-range: bytes */{bytes}\r")));
 }
+
+#[test]
+#[ignore = "system: needs python3"]
+fn system_a_database_that_is_sent_while_it_is_open_has_its_committed_rows() {
+    let [desk, nas] = running(["desk", "nas"]);
+    desk.sh("mkdir notes");
+    nas.sh("mkdir notes");
+    let mut program = Program::create(&desk, "db", "wal");
+    (0..3).for_each(|_| drop(program.run(INSERT)));
+    desk.node().tell(&["send", "notes/db", "--to", "nas"]);
+    program.run(INSERT);
+    wait_until("it arrives", || {
+        nas.node().ask(&["receive", "--out", "notes"]);
+        nas.path("db").exists()
+    });
+    assert_eq!(rows(&nas, "db"), 3);
+    let link = desk.node().ask(&["share", "notes/db", "--link"]);
+    assert!(link.stderr.contains("close its program"), "{link:?}");
+}

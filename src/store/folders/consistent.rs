@@ -7,12 +7,13 @@
 //! without a busy timeout fail. A lease on the journal only delays the call that opens it.
 
 use std::io::{self, ErrorKind};
+use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use kith_folders::sqlite::{JOURNAL, LOG, may_be_database};
 use kith_os::lease::{Lease, Tolerate, Use};
-use kith_os::{File, is_gone, unless_gone};
+use kith_os::{Dir, Faults, File, is_gone, unless_gone};
 
 use super::created::create_whole;
 use super::database::{Database, Written};
@@ -46,7 +47,7 @@ pub(super) struct Original<'a> {
 impl Original<'_> {
     /// Fills an empty file. Returns whether it is consistent.
     pub fn copy_to(&self, copy: &File) -> io::Result<bool> {
-        let mut is_consistent = self.attempt(copy, || {
+        let mut is_consistent = self.database().attempt(self.file, copy, || {
             if !self.file.reflink_to(copy)? {
                 self.file.copy_unsynced_to(copy)?;
             }
@@ -54,7 +55,8 @@ impl Original<'_> {
         })?;
         let mut pause_left = PAUSE_MAX;
         for _ in 0..PATCHES_MAX {
-            let patch = |until| self.attempt(copy, || self.patch(copy, until));
+            let patch =
+                |until| self.database().attempt(self.file, copy, || self.patch(copy, until));
             is_consistent = is_consistent || self.paused(&mut pause_left, patch)?;
         }
         Ok(is_consistent)
@@ -62,40 +64,6 @@ impl Original<'_> {
 
     fn database(&self) -> Database<'_> {
         Database { dir: &self.place.dir, name: self.name }
-    }
-
-    /// `read` copies the main file, and tells whether it has finished.
-    fn attempt(&self, copy: &File, read: impl FnOnce() -> io::Result<bool>) -> io::Result<bool> {
-        match self.read_and_check(copy, read) {
-            Err(error) if is_gone(&error) || error.kind() == ErrorKind::UnexpectedEof => Ok(false),
-            result => result,
-        }
-    }
-
-    fn read_and_check(
-        &self,
-        copy: &File,
-        read: impl FnOnce() -> io::Result<bool>,
-    ) -> io::Result<bool> {
-        let database = self.database();
-        let before = self.place.dir.stat(self.name)?;
-        // Whatever is written after this wait changes the stamp.
-        thread::sleep(unsettled(&before).min(CLOCK_STEP));
-        let overlay = database.overlay(&before)?;
-        if !read()? {
-            return Ok(false);
-        }
-        let written = overlay.as_ref().map(|overlay| database.write_overlay_to(overlay, copy));
-        let header = database.overlay(&before)?.map(|overlay| overlay.header);
-        let after = self.place.dir.stat(self.name)?;
-        if header != overlay.map(|overlay| overlay.header) || after.id() != self.file.meta()?.id() {
-            return Ok(false);
-        }
-        Ok(match written.transpose()? {
-            Some(Written::Pages) => true,
-            Some(Written::Nothing) | None => stamp(&after) == stamp(&before),
-            Some(Written::Unclear) => false,
-        })
     }
 
     /// Writes only the blocks in which a copy differs. Returns false if the time is up first.
@@ -167,6 +135,76 @@ impl Original<'_> {
             })?;
         }
         unless_gone(dir.open_file(&name))
+    }
+}
+
+impl Database<'_> {
+    /// `read` copies the main file, and tells whether it has finished.
+    fn attempt(
+        self,
+        file: &File,
+        copy: &File,
+        read: impl FnOnce() -> io::Result<bool>,
+    ) -> io::Result<bool> {
+        match self.read_and_check(file, copy, read) {
+            Err(error) if is_gone(&error) || error.kind() == ErrorKind::UnexpectedEof => Ok(false),
+            result => result,
+        }
+    }
+
+    fn read_and_check(
+        self,
+        file: &File,
+        copy: &File,
+        read: impl FnOnce() -> io::Result<bool>,
+    ) -> io::Result<bool> {
+        let before = self.dir.stat(self.name)?;
+        // Whatever is written after this wait changes the stamp.
+        thread::sleep(unsettled(&before).min(CLOCK_STEP));
+        let overlay = self.overlay(&before)?;
+        if !read()? {
+            return Ok(false);
+        }
+        let written = overlay.as_ref().map(|overlay| self.write_overlay_to(overlay, copy));
+        let header = self.overlay(&before)?.map(|overlay| overlay.header);
+        let after = self.dir.stat(self.name)?;
+        if header != overlay.map(|overlay| overlay.header) || after.id() != file.meta()?.id() {
+            return Ok(false);
+        }
+        Ok(match written.transpose()? {
+            Some(Written::Pages) => true,
+            Some(Written::Nothing) | None => stamp(&after) == stamp(&before),
+            Some(Written::Unclear) => false,
+        })
+    }
+}
+
+/// A database anywhere on this machine, whose log or journal has pages that the file itself lacks.
+pub struct IncompleteDatabase {
+    dir: Dir,
+    name: Vec<u8>,
+}
+
+impl IncompleteDatabase {
+    /// None for any other path, also for one that cannot be read.
+    pub fn at(path: &Path) -> Option<IncompleteDatabase> {
+        let dir = Dir::open(path.parent()?, &Faults::default()).ok()?;
+        let name = path.file_name()?.as_encoded_bytes().to_vec();
+        Database { dir: &dir, name: &name }.overlay(&dir.stat(&name).ok()?).ok()??;
+        Some(IncompleteDatabase { dir, name })
+    }
+
+    /// Fills an empty file with the committed state. Returns false if it never rests for long enough.
+    pub fn copy_to(&self, copy: &File) -> io::Result<bool> {
+        let file = self.dir.open_file(&self.name)?;
+        let database = Database { dir: &self.dir, name: &self.name };
+        for _ in 0..=PATCHES_MAX {
+            copy.set_len(0)?;
+            if database.attempt(&file, copy, || file.copy_unsynced_to(copy).map(|()| true))? {
+                return copy.sync().map(|()| true);
+            }
+        }
+        Ok(false)
     }
 }
 

@@ -83,6 +83,7 @@ pub use self::accept::{AcceptMode, Destination};
 pub use self::admin::{AddError, NewFolder};
 use self::applier::Applier;
 pub use self::conflicts::{Conflict, ConflictError, MergeArea, NotText, Resolution, as_text};
+pub use self::consistent::IncompleteDatabase;
 pub use self::held_back::HeldBack;
 use self::history::History;
 pub use self::leftovers::{FoundFile, Leftovers, LostVersion, TrashedFile};

@@ -20,8 +20,9 @@ use super::hash::{Progress, hash};
 use super::place::{Place, Stamp};
 use super::read::away;
 use super::walk::{Walked, Without, cannot_read, vanished, walk};
-use super::{Item, PieceStore, attributes, changing_directory, known};
+use super::{Item, PieceStore, Spool, attributes, changing_directory, known};
 use crate::database::DbError;
+use crate::folders::IncompleteDatabase;
 use crate::unix_ms;
 
 /// Maximum number of attempts to read a directory as a whole. If all fail, its files are read one after the other.
@@ -59,6 +60,9 @@ pub enum ShareError {
     /// The path is kith's own, or the rules of its folder are unknown.
     #[error("{} stays on this device: {why}", path.display())]
     HeldBack { path: PathBuf, why: io::Error },
+    /// The path is a database that needs a copy.
+    #[error("{} is a database in use, and cannot be copied: {source}; close its program", path.display())]
+    Uncopied { path: PathBuf, source: io::Error },
     /// The directory has too many files.
     #[error(
         "{} has more than {ENTRIES_MAX} files and empty directories; share it in parts, or as an archive",
@@ -142,6 +146,8 @@ impl PieceStore {
         progress: Progress,
     ) -> Result<SharedFile, ShareError> {
         let progress: Progress = &self.until_halted(progress);
+        let copy = self.copy_of_database(path)?;
+        let path = copy.as_deref().unwrap_or(path);
         let mut failed = BTreeMap::new();
         let mut changes: BTreeMap<String, u32> = BTreeMap::new();
         let mut pieces = Pieces::default();
@@ -184,6 +190,17 @@ impl PieceStore {
             }
             thread::park_timeout(PAUSE * round.min(10));
         }
+    }
+
+    /// A database whose latest commits are in its log is shared as a copy that has them. In a
+    /// directory, the log travels with it.
+    fn copy_of_database(&self, path: &Path) -> Result<Option<PathBuf>, ShareError> {
+        let database = IncompleteDatabase::at(path).filter(|_| path.is_absolute());
+        let Some(database) = database else { return Ok(None) };
+        let failed = |source| ShareError::Uncopied { path: path.to_owned(), source };
+        let state = self.dir().ok_or_else(|| failed(io::Error::other("this node has no state")))?;
+        let copy = Spool::of(state).copy(path, &database).map_err(failed)?;
+        copy.map(Some).ok_or_else(|| ShareError::Changed(path.to_owned()))
     }
 
     fn keep_shared(

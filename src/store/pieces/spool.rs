@@ -1,5 +1,5 @@
-//! The copies of what `send -` has read from a pipe: `spool/NUMBER/NAME` in the state directory.
-//! Until the pipe ends, the directory is `NUMBER.part`.
+//! The copies of what `send -` has read from a pipe, and of databases that were sent while they were
+//! open: `spool/NUMBER/NAME` in the state directory. Until a pipe ends, the directory is `NUMBER.part`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, OpenOptions};
@@ -9,13 +9,15 @@ use std::time::{Duration, SystemTime};
 
 use kith_os::space::Space;
 use kith_os::sync::sync_dir_of;
-use kith_os::{name, path_from, private};
+use kith_os::{File, Open, name, path_from, private};
 use kith_pieces::FileId;
 use kith_pieces::deliveries::KEPT_MS;
 use kith_pieces::names::{portable, real};
 
 use super::PieceStore;
 use super::holding_area::{entries, set_aside, sync_above};
+use crate::folders::IncompleteDatabase;
+use crate::random_secret;
 
 /// How long a received copy stays, because the command may still be sending it to other devices.
 const RECEIVED_STAYS: Duration = Duration::from_secs(3_600);
@@ -71,6 +73,31 @@ impl Spool {
             return sync_above(&path).map(|()| path);
         }
         written.map(|()| path)
+    }
+
+    /// Stores the committed state of the database at a path, and returns the path of that copy. None
+    /// if it changes during each attempt.
+    pub(super) fn copy(
+        &self,
+        path: &Path,
+        database: &IncompleteDatabase,
+    ) -> io::Result<Option<PathBuf>> {
+        let number = u64::from_be_bytes(*random_secret()?.first_chunk().expect("32 bytes"));
+        let dir = std::path::absolute(self.0.join(number.to_string()))?;
+        let copy = dir.join(path.file_name().ok_or(ErrorKind::InvalidInput)?);
+        private::create_dir_all(&dir)?;
+        let fill = || {
+            if Space::at(&dir)?.usable() < path.metadata()?.len() {
+                return Err(ErrorKind::StorageFull.into());
+            }
+            let is_whole = database.copy_to(&File::open(&copy, Open::MakeNew)?)?;
+            sync_above(&copy).map(|()| is_whole)
+        };
+        let filled = fill();
+        if !matches!(filled, Ok(true)) {
+            fs::remove_dir_all(&dir)?;
+        }
+        Ok(filled?.then_some(copy))
     }
 
     /// Removes the copies that no delivery needs. Returns those that have left the list of files.
