@@ -45,7 +45,10 @@ pub struct OpenFile {
     pub path: PathBuf,
     /// The name of the program. Hostile text until it is escaped.
     pub program: String,
+    pub reads: bool,
     pub writes: bool,
+    /// Whether all that it writes goes to the end.
+    pub appends: bool,
 }
 
 /// The files below a directory that other programs have open. Only Linux tells, and only about processes that this user

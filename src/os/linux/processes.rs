@@ -48,14 +48,23 @@ pub(crate) fn open_files(directory: &Path) -> Vec<OpenFile> {
             let path =
                 fs::read_link(descriptor.path()).ok()?.strip_prefix(&directory).ok()?.to_owned();
             // The mode of the link says how the file was opened.
-            let writes = descriptor.metadata().ok()?.mode() & 0o200 != 0;
+            let mode = descriptor.metadata().ok()?.mode();
+            let (reads, writes) = (mode & 0o400 != 0, mode & 0o200 != 0);
+            let appends = writes && appends(&process.join("fdinfo").join(descriptor.file_name()))?;
             let program = String::from_utf8_lossy(&fs::read(process.join("comm")).ok()?)
                 .trim_end()
                 .to_owned();
-            Some(OpenFile { path, program, writes })
+            Some(OpenFile { path, program, reads, writes, appends })
         }));
     }
     files
+}
+
+/// Whether a descriptor was opened for appending, given its file in `fdinfo`.
+fn appends(info: &Path) -> Option<bool> {
+    let info = fs::read_to_string(info).ok()?;
+    let flags = info.lines().find_map(|line| line.strip_prefix("flags:"))?;
+    Some(u32::from_str_radix(flags.trim(), 8).ok()? & rustix::fs::OFlags::APPEND.bits() != 0)
 }
 
 pub(crate) fn mapped_for_writing(directory: &Path) -> BTreeSet<PathBuf> {

@@ -27,6 +27,7 @@ use super::listers::Listers;
 use super::mapped::MappedFiles;
 use super::partial::Partials;
 use super::root::Abilities;
+use super::scanner::Rewrites;
 use super::skipped::Skipped;
 use super::snapshots::SnapshotState;
 use super::tables::{Change, Folder, Item, Tables, named_item};
@@ -123,6 +124,7 @@ pub(super) struct Site {
     pub packed: LastPacked,
     pub vanished: Mutex<Vanished>,
     pub editors: Editors,
+    pub rewrites: Rewrites,
     /// The first withheld paths. Reading this never waits for the disk, as the guard may.
     pub withheld: Mutex<Vec<String>>,
     /// The guard's options, for the same reason.
@@ -191,6 +193,7 @@ impl Site {
             packed: LastPacked::default(),
             vanished: Mutex::default(),
             editors: Editors::default(),
+            rewrites: Rewrites::default(),
             withheld: Mutex::default(),
             age_at_start: (tables.item(&id, Item::Age)?.unwrap_or(0), boot_ms()),
             shared,

@@ -366,6 +366,13 @@ impl Inspector<'_> {
         // Whatever is written after this wait changes the stamp.
         thread::sleep(wait.min(CLOCK_STEP));
         let file = state.place.dir.open_file(&state.name)?;
+        let site = self.root.site;
+        if let Some(known) = state.known_content().filter(|_| state.place.abilities.notifies)
+            && site.rewrites.holds(&site.root, &target.path, &file, known)?
+            && !state.database().is_one(meta)?
+        {
+            return Ok(Step::Done(Outcome::Moving));
+        }
         if needs_snapshot {
             return self.snapshot(state, &file).map(Step::Done);
         }

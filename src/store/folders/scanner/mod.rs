@@ -6,6 +6,7 @@ mod inspect;
 mod lists;
 mod lookalikes;
 mod privacy;
+mod rewrites;
 mod unfreed;
 mod unselected;
 
@@ -29,6 +30,7 @@ use self::inspect::{Inspector, Outcome};
 use self::lists::{Stamps, Targets};
 use self::lookalikes::Missed;
 use self::privacy::Observed;
+pub(super) use self::rewrites::Rewrites;
 use super::applier::foreign;
 use super::guard::{Covered, Replaced};
 use super::root::{Place, Root, is_barred};

@@ -1,0 +1,84 @@
+//! Recognizes a file that a program has emptied and is still filling, as a dump does. What it has so
+//! far is no version of the file, however long the program pauses.
+//!
+//! A log or a disk image also stays open, but is usable at any moment. A log keeps its beginning or
+//! is opened for appending. An image does not shrink, and its program also reads it.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use kith_folders::entry::Content;
+use kith_os::lease::{Lease, Tolerate, Use};
+use kith_os::{File, processes};
+use parking_lot::Mutex;
+
+use super::super::hash;
+use crate::paths;
+
+/// A file that stays open for longer is a log that its program has begun anew.
+const REWRITE_MAX: Duration = Duration::from_secs(3_600);
+/// Hashing a smaller file is cheaper than a look at all processes.
+const HASHED_FIRST_BELOW: u64 = 1 << 20;
+
+/// The files that are being rewritten, and since when that is known.
+#[derive(Debug, Default)]
+pub(in crate::folders) struct Rewrites(Mutex<BTreeMap<String, Instant>>);
+
+impl Rewrites {
+    /// Whether a file must not be published yet. `known`: its last version.
+    pub fn holds(&self, root: &Path, path: &str, file: &File, known: Content) -> io::Result<bool> {
+        let is_rewritten = is_rewritten(root, path, file, known)?;
+        Ok(self.note(path, is_rewritten, Instant::now()))
+    }
+
+    fn note(&self, path: &str, is_rewritten: bool, now: Instant) -> bool {
+        let mut all = self.0.lock();
+        if !is_rewritten {
+            all.remove(path);
+            return false;
+        }
+        let since = *all.entry(path.to_owned()).or_insert(now);
+        // A file that is deleted halfway is not looked at again.
+        all.retain(|_, since| now.duration_since(*since) < 2 * REWRITE_MAX);
+        now.duration_since(since) < REWRITE_MAX
+    }
+}
+
+fn is_rewritten(root: &Path, path: &str, file: &File, known: Content) -> io::Result<bool> {
+    let bytes = file.meta()?.bytes;
+    if known.bytes == 0
+        || bytes == known.bytes
+        || !matches!(Lease::take(file, Tolerate::Readers), Use::Busy)
+    {
+        return Ok(false);
+    }
+    let has_shrunk = bytes < known.bytes;
+    let has_new_beginning =
+        || io::Result::Ok(has_shrunk || hash::content(file, known.bytes)?.0 != known);
+    let has_rewriter = || {
+        let path = paths::below(Path::new(""), path);
+        let mut open = processes::open_files(root).into_iter();
+        open.any(|one| one.path == path && one.writes && !one.appends && (has_shrunk || !one.reads))
+    };
+    Ok(if known.bytes < HASHED_FIRST_BELOW {
+        has_new_beginning()? && has_rewriter()
+    } else {
+        has_rewriter() && has_new_beginning()?
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_that_stays_open_is_published_in_the_end_and_each_rewrite_has_its_own_time() {
+        let (rewrites, start) = (Rewrites::default(), Instant::now());
+        assert!(rewrites.note("log", true, start));
+        assert!(!rewrites.note("log", true, start + REWRITE_MAX));
+        assert!(!rewrites.note("log", false, start + REWRITE_MAX));
+        assert!(rewrites.note("log", true, start + REWRITE_MAX));
+    }
+}
