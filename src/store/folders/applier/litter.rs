@@ -1,5 +1,5 @@
-//! Removes the caches of file managers and git from a directory that members have deleted, so that
-//! they do not keep it alive.
+//! Clears the caches of file managers and git from a directory that members have deleted, so that
+//! they do not keep it alive. Only its name makes a file litter, so that goes to the history.
 
 use std::io;
 
@@ -7,9 +7,13 @@ use kith_folders::filter::is_cache;
 use kith_folders::git::{Class, GitFile};
 use kith_folders::index::is_within;
 use kith_os::Dir;
+use kith_pieces::names::portable;
 
 use super::super::git::packed;
+use super::super::history::History;
 use super::super::root::Root;
+use super::super::site::Site;
+use crate::unix_ms;
 
 /// Synology keeps thumbnails in `@eaDir/FILE/`.
 const DEPTH_MAX: usize = 2;
@@ -35,8 +39,37 @@ pub(super) fn sweep(root: &Root, path: &str) -> io::Result<bool> {
     if !names.iter().all(is_disposable) {
         return Ok(false);
     }
-    names.iter().try_for_each(|name| remove_tree(&place.dir, name, DEPTH_MAX))?;
+    for name in &names {
+        if str::from_utf8(name).is_ok_and(is_cache) {
+            archive_tree(root.site, (&place.dir, path), name, DEPTH_MAX)?;
+        } else {
+            remove_tree(&place.dir, name, DEPTH_MAX)?;
+        }
+    }
     Ok(true)
+}
+
+/// Moves the files at and below a name in a directory to the history.
+fn archive_tree(
+    site: &Site,
+    (above, directory): (&Dir, &str),
+    name: &[u8],
+    depth: usize,
+) -> io::Result<()> {
+    let path = format!("{directory}/{}", portable(name).map_err(io::Error::other)?);
+    let meta = above.stat(name)?;
+    if !meta.is_dir() {
+        History(site).put((above, name, &meta), &path, unix_ms())?;
+        site.history.reconcile_soon();
+        return Ok(());
+    }
+    if depth > 0 {
+        let dir = above.child(name)?;
+        dir.list()?
+            .iter()
+            .try_for_each(|name| archive_tree(site, (&dir, &path), name, depth - 1))?;
+    }
+    above.remove_dir(name).map(drop)
 }
 
 pub fn remove_tree(above: &Dir, name: &[u8], depth: usize) -> io::Result<()> {
