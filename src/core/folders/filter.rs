@@ -18,12 +18,12 @@ use serde::{Deserialize, Serialize};
 pub use self::files::{RuleFiles, RuleVersions};
 use self::ignorer::Deciding;
 pub use self::ignorer::Ignorer;
-pub use self::litter::{is_cache, locks_of};
+pub use self::litter::{is_cache, is_draft, locks_of};
 pub use self::marks::{Mark, Marks};
 use self::patterns::Patterns;
 pub use self::selection::Selection;
 use super::conflict::original_of;
-use super::git::{self, is_in_git};
+use super::git;
 use super::index::{Index, above, is_within};
 
 /// The directory in each folder where kith keeps its own files. A directory of this name is never synced, at any depth.
@@ -34,6 +34,10 @@ pub const TEMPORARY_PREFIX: &str = ".kith-tmp-";
 pub const RULES_FILE: &str = ".kithignore";
 /// The file with git's rules. It applies with [`Ignoring::gitignore`].
 pub const GIT_RULES_FILE: &str = ".gitignore";
+/// The file with git's rules for one work tree, below the top of that. It applies like [`GIT_RULES_FILE`].
+pub const GIT_EXCLUDE_FILE: &str = ".git/info/exclude";
+/// The rule files of a directory. Each overrules those after it, and all but the first are git's.
+const RULE_FILES: [&str; 3] = [RULES_FILE, GIT_RULES_FILE, GIT_EXCLUDE_FILE];
 /// Maximum size of [`RULES_FILE`].
 pub const RULES_BYTES_MAX: usize = 1 << 20;
 
@@ -165,6 +169,16 @@ fn split(path: &str) -> (&str, &str) {
     above(path).next().map_or(("", path), |above| (above, &path[above.len() + 1..]))
 }
 
+/// The directory to which a rule file applies, and the file's path in there.
+pub fn split_rules_path(path: &str) -> (&str, &str) {
+    match path.strip_suffix(GIT_EXCLUDE_FILE) {
+        Some(top) if top.is_empty() || top.ends_with('/') => {
+            (top.trim_end_matches('/'), GIT_EXCLUDE_FILE)
+        }
+        _ => split(path),
+    }
+}
+
 /// Whether a path is a [`RULES_FILE`] or a [`GIT_RULES_FILE`], at any depth. These travel before the files that they cover.
 pub fn is_rules_file(path: &str) -> bool {
     matches!(split(path).1, RULES_FILE | GIT_RULES_FILE)
@@ -176,8 +190,8 @@ type Layer = BTreeMap<String, Vec<Rules>>;
 /// The rule files of a folder.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RuleTree {
-    kith: Layer,
-    git: Layer,
+    /// One for each of [`RULE_FILES`].
+    layers: [Layer; 3],
 }
 
 impl From<Rules> for RuleTree {
@@ -191,29 +205,54 @@ impl From<Rules> for RuleTree {
 impl RuleTree {
     /// Sets the versions of the rule file at a path.
     pub fn insert(&mut self, path: &str, versions: Vec<Rules>) {
-        let (directory, name) = split(path);
-        let layer = if name == RULES_FILE { &mut self.kith } else { &mut self.git };
-        if !versions.iter().all(Rules::is_empty) {
+        let (directory, name) = split_rules_path(path);
+        let layer = RULE_FILES.iter().zip(&mut self.layers).find(|(file, _)| **file == name);
+        if let Some((_, layer)) = layer.filter(|_| !versions.iter().all(Rules::is_empty)) {
             layer.insert(directory.to_owned(), versions);
         }
     }
 
     fn is_empty(&self) -> bool {
-        self.kith.is_empty() && self.git.is_empty()
+        self.layers.iter().all(Layer::is_empty)
+    }
+
+    /// All versions of the rule files of a directory.
+    fn of(&self, directory: &str) -> impl Iterator<Item = &Rules> {
+        self.layers.iter().filter_map(move |layer| layer.get(directory)).flatten()
+    }
+
+    /// Whether a rule leads through a directory, so that renaming it may uncover files.
+    pub fn names_directory(&self, path: &str) -> bool {
+        let name = real_path(split(path).1);
+        let mut rules = above(path).chain([""]).flat_map(|base| self.of(base));
+        rules.any(|rules| rules.patterns.names_directory(&name))
+    }
+
+    /// The rules once a directory has taken its rule files to a new path.
+    pub fn renamed(&self, from: &str, to: &str) -> RuleTree {
+        let mut tree = self.clone();
+        for (layer, moved) in self.layers.iter().zip(&mut tree.layers) {
+            let inside = layer.iter().filter(|(base, _)| is_within(base, from));
+            for (base, versions) in inside {
+                moved.insert(format!("{to}{}", &base[from.len()..]), versions.clone());
+            }
+        }
+        tree
     }
 
     /// Whether the rule files above two directories are sure to say the same about all below them.
-    fn is_alike_below(&self, one: &str, other: &str) -> bool {
+    pub fn is_alike_below(&self, one: &str, other: &str) -> bool {
         let is_neutral = |directory: &str, other: &str| {
             above(directory).chain([""]).all(|base| {
                 let relative = real_path(directory[base.len()..].trim_start_matches('/'));
-                let layers = [&self.kith, &self.git].into_iter();
-                layers.filter_map(|layer| layer.get(base)).flatten().all(|rules| {
+                self.of(base).all(|rules| {
                     is_within(other, base) && !rules.patterns.may_single_out(&relative)
                 })
             })
         };
-        is_in_git(one) == is_in_git(other) && is_neutral(one, other) && is_neutral(other, one)
+        git::may_hold_own(one) == git::may_hold_own(other)
+            && is_neutral(one, other)
+            && is_neutral(other, one)
     }
 
     /// Whether the rules ignore the path itself; none if they leave that open. The nearest file with a matching pattern
@@ -222,7 +261,12 @@ impl RuleTree {
         self.deciding(path, directory, is_tracked).map(|rule| rule.is_some())
     }
 
-    /// The same, with the version that ignores the path.
+    /// Whether the rules ignore the path itself, whatever applies to the directories above it.
+    pub fn single_out(&self, path: &str, directory: bool) -> bool {
+        self.verdict(path, directory, false) == Some(true)
+    }
+
+    /// The same as [`RuleTree::verdict`], with the version that ignores the path.
     fn deciding<'a>(
         &'a self,
         path: &'a str,
@@ -230,11 +274,10 @@ impl RuleTree {
         is_tracked: bool,
     ) -> Option<Option<Deciding<'a>>> {
         // Git applies no rule to its own files, or to tracked ones.
-        let git = (!self.git.is_empty() && !is_tracked && !is_in_git(path))
-            .then_some((GIT_RULES_FILE, &self.git));
-        for (name, layer) in
-            [(RULES_FILE, &self.kith)].into_iter().chain(git).filter(|(_, layer)| !layer.is_empty())
-        {
+        let applies = |(name, layer): &(&str, &Layer)| {
+            !layer.is_empty() && (*name == RULES_FILE || !is_tracked && !git::is_own(path))
+        };
+        for (name, layer) in RULE_FILES.into_iter().zip(&self.layers).filter(applies) {
             for base in above(path).chain([""]) {
                 let Some(versions) = layer.get(base) else { continue };
                 let relative = real_path(path[base.len()..].trim_start_matches('/'));
@@ -348,7 +391,13 @@ impl Filter {
     /// Whether the user holds back this very path, whatever applies to the directories above it.
     pub fn singles_out(&self, path: &str, directory: bool) -> bool {
         self.selection.rule(path) == (path, PathState::Excluded)
-            || self.rules.verdict(path, directory, false) == Some(true)
+            || self.rules.single_out(path, directory)
+    }
+
+    /// Whether a rule of the user keeps this very path from being synced. Litter does not count.
+    pub fn is_ruled(&self, path: &str, directory: bool) -> bool {
+        self.rules.single_out(path, directory)
+            && self.matches(path, directory, self.is_tracked(path, directory))
     }
 
     /// Whether a file must be in [`Filter::tracked`] to be synced, and is synced then.
@@ -385,8 +434,12 @@ impl Filter {
     }
 
     fn matches(&self, path: &str, directory: bool, is_tracked: bool) -> bool {
-        let is_litter =
-            || !is_tracked && self.ignoring.litter && litter::is_litter(split(path).1, directory);
+        let is_litter = || {
+            self.ignoring.litter
+                && litter::is_litter(split(path).1, directory)
+                && !is_tracked
+                && !git::is_reference(path)
+        };
         // The conflict copy of a synced file is synced, whatever the rules say about its name.
         self.rules.verdict(path, directory, is_tracked).unwrap_or_else(is_litter)
             && (directory
@@ -403,7 +456,8 @@ impl Filter {
 
     /// Whether a file is a lock or litter.
     pub fn is_litter(&self, path: &str) -> bool {
-        self.ignoring.litter && litter::is_litter(split(path).1, false) || git::is_temporary(path)
+        self.ignoring.litter && litter::is_litter(split(path).1, false) && !git::is_reference(path)
+            || git::is_temporary(path)
     }
 
     /// Whether a file is sure to be left out below both of two directories, or below neither.
@@ -565,6 +619,34 @@ mod tests {
         }
         for path in ["d/e/pub.key", "top", "d/e/top", "d/.env", "a.o", "d/Thumbs.db", "Cargo.lock"]
         {
+            assert!(!filter.ignores(path, false), "{path}");
+        }
+    }
+
+    #[test]
+    fn gits_rules_spare_its_own_files_and_those_of_a_work_tree_come_last() {
+        let mut filter = Filter::default();
+        filter.ignoring.litter = true;
+        for (path, text) in [
+            (".gitignore", "*.idx\ntags\nlogs/\n!keep.local\n"),
+            ("app/.git/info/exclude", "*.local\n/top\n"),
+        ] {
+            filter.rules.insert(path, vec![Rules::parse(text.as_bytes()).expect("readable")]);
+        }
+        for path in
+            ["a.idx", "app/d/a.local", "app/top", "app.git/main/a.idx", "app/.git/Thumbs.db"]
+        {
+            assert!(filter.ignores(path, false), "{path}");
+        }
+        for path in [
+            "app.git/objects/pack/pack-1.idx",
+            "app.git/refs/tags/v1",
+            "app.git/logs/HEAD",
+            "app/.git/refs/heads/Thumbs.db",
+            "app/keep.local",
+            "a.local",
+            "app/d/top",
+        ] {
             assert!(!filter.ignores(path, false), "{path}");
         }
     }

@@ -61,6 +61,7 @@ const LAYOUT: &[(Class, &[&str])] = &[
     ),
     (Class::Temporary, &["objects/maintenance.lock"]),
     (Class::Cache, &["objects/info/commit-graph*", "objects/pack/multi-pack-index*"]),
+    (Class::Plain, &["objects/pack/*.keep"]),
     (Class::Object, &["objects/[0-9a-f][0-9a-f]/[0-9a-f]*", "objects/pack/*"]),
     (Class::Cache, &["FETCH_HEAD", "gc.log"]),
     (Class::Temporary, &["gc.pid", "packed-refs.new", "reftable/*.temp.*", "fsmonitor--daemon*"]),
@@ -90,12 +91,19 @@ pub fn listed_class(name: &str) -> Option<Class> {
     name.strip_suffix(".lock").and_then(find).map(|_| Class::Temporary).or_else(|| find(name))
 }
 
+/// What follows each slash of a path.
+fn below_each_name(path: &str) -> impl DoubleEndedIterator<Item = &str> + Clone {
+    path.match_indices('/').map(|(at, _)| &path[at + 1..])
+}
+
 /// None if the name is unknown. `is_bare`: whether the directory may also have the user's files.
 fn classify(name: &str, is_bare: bool) -> Option<Class> {
     let Some(linked) = name.strip_prefix("worktrees/") else { return listed_class(name) };
     let (id, inner) = linked.split_once('/').unwrap_or((linked, ""));
-    let is_linked =
-        if is_bare || DIRECTORIES.contains(&id) { listed_class(inner).is_some() } else { true };
+    // Git deletes a record that has no `gitdir`, so the repositories of its submodules stay with it.
+    let in_module = inner.strip_prefix("modules/").into_iter().flat_map(below_each_name);
+    let is_known = [inner].into_iter().chain(in_module).any(|name| listed_class(name).is_some());
+    let is_linked = is_known || !is_bare && !DIRECTORIES.contains(&id);
     is_linked.then_some(Class::WorkTree)
 }
 
@@ -118,7 +126,7 @@ impl<'a> GitFile<'a> {
         let (name, class) = match hidden.and_then(|name| name.strip_prefix("modules/")) {
             // The name of a submodule may have slashes. It ends where a known file begins.
             Some(module) => {
-                let mut names = module.match_indices('/').map(|(at, _)| &module[at + 1..]);
+                let mut names = below_each_name(module);
                 let last = names.clone().next_back()?;
                 let known = names.find_map(|name| Some((name, Some(classify(name, false)?))));
                 known.unwrap_or((last, None))
@@ -186,6 +194,25 @@ pub fn class_of(path: &str) -> Option<Class> {
 /// Whether a path is a `.git`, or lies in one.
 pub fn is_in_git(path: &str) -> bool {
     path.contains(GIT) && path.split('/').any(|name| name == GIT)
+}
+
+/// Whether a path is git's own, also in a bare repository, which may have work trees in it.
+pub(super) fn is_own(path: &str) -> bool {
+    let is_in_bare = |file: GitFile| file.class != Class::Plain || is_own_directory(file.name);
+    is_in_git(path) || GitFile::of(path).is_some_and(is_in_bare)
+}
+
+/// Whether a directory's own path can make the files below it git's.
+pub(super) fn may_hold_own(directory: &str) -> bool {
+    directory.split('/').any(|name| name.ends_with(GIT))
+}
+
+/// Whether a path is a reference or its log. Those may have any name.
+pub(super) fn is_reference(path: &str) -> bool {
+    GitFile::of(path).is_some_and(|file| {
+        // A file manager leaves these in any directory, but git allows them in no name.
+        !file.name.contains("/.") && file.name.trim_start_matches("logs/").starts_with("refs/")
+    })
 }
 
 /// Whether a path stays on its device.

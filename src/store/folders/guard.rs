@@ -1,6 +1,7 @@
 //! Establishes the conditions under which a folder may be read and written: that its root is the indexed one, and what
 //! is left out.
 
+mod ignored;
 mod kept;
 mod marking;
 mod own;
@@ -23,7 +24,7 @@ use kith_folders::{FolderId, OWN_DIRECTORY};
 use kith_os::{Dir, FileSystem, Meta, canonical, is_gone, unless_gone};
 use serde::{Deserialize, Serialize};
 
-pub(super) use self::record::recorded_filter;
+pub(super) use self::record::recorded_privacy;
 pub(super) use self::rules::{Covered, Replaced, link_to_rules};
 use super::site::Site;
 use super::tables::{Item, Tables};
@@ -37,6 +38,8 @@ const GENERATION: &[u8] = b"generation";
 /// The file in [`OWN_DIRECTORY`] with a number that grows whenever paths are excluded or become ignored. If the saved
 /// one is lower, the state was rolled back, and lists files that the user may have deleted only for this machine.
 const EXCLUSIONS: &[u8] = b"exclusions";
+/// Up to this many marks are saved with each change.
+const MARKS_SAVED_AT_ONCE: usize = 1_024;
 
 /// The part of a [`Guard`] that is saved.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,6 +88,11 @@ pub(super) struct Guard {
     dirty: bool,
     /// Whether `privacy` is newer than the database.
     privacy_dirty: bool,
+    /// Whether only its marks are.
+    are_marks_unsaved: bool,
+    /// When it was last saved, on the clock of [`boot_ms`].
+    privacy_saved_ms: u64,
+    sweep: ignored::Sweep,
     /// Whether the database is newer than the record in the folder.
     unrecorded: bool,
     /// Whether the record was compared with the state since the root was last missing.
@@ -134,6 +142,13 @@ impl Guard {
     /// Whether the filter is going to change even if the rules do not.
     pub fn is_lingering(&self) -> bool {
         self.privacy.files.is_lingering()
+    }
+
+    /// All marks are saved together, and a build may add some with each scan. So many marks wait a
+    /// millisecond each.
+    fn are_marks_due(&self) -> bool {
+        let marks = self.privacy.marks.len();
+        marks <= MARKS_SAVED_AT_ONCE || boot_ms() - self.privacy_saved_ms >= marks as u64
     }
 
     fn privacy_changed(&mut self) {
@@ -312,6 +327,7 @@ impl Site {
     }
 
     fn save_guard(&self, guard: &mut Guard) -> Result<(), DbError> {
+        guard.privacy_dirty |= guard.are_marks_unsaved && guard.are_marks_due();
         guard.dirty |= guard.observed || guard.privacy_dirty;
         if guard.privacy_dirty {
             self.prune_marks(guard);
@@ -322,7 +338,8 @@ impl Site {
             let items =
                 [(Item::Guard, encode(&guard.saved)), (Item::Privacy, encode(&guard.privacy))];
             self.tables().put_items(&self.id, &items)?;
-            guard.privacy_dirty = false;
+            (guard.privacy_dirty, guard.are_marks_unsaved) = (false, false);
+            guard.privacy_saved_ms = boot_ms();
             guard.unrecorded = true;
         } else if guard.dirty {
             self.tables().put_item(&self.id, Item::Guard, &guard.saved)?;

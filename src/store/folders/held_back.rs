@@ -9,11 +9,12 @@ use std::path::{Path, PathBuf};
 
 use kith_folders::OWN_DIRECTORY;
 use kith_folders::filter::{
-    Filter, GIT_RULES_FILE, RULES_BYTES_MAX, RULES_FILE, RuleTree, Rules, is_reserved,
+    Filter, GIT_EXCLUDE_FILE, GIT_RULES_FILE, Mark, Marks, RULES_BYTES_MAX, RULES_FILE, RuleTree,
+    Rules, is_reserved,
 };
-use kith_os::{Dir, Faults, File, Open, unless_gone};
+use kith_os::{Dir, Faults, File, Meta, Open, unless_gone};
 
-use super::guard::{read_marker, recorded_filter, resolved};
+use super::guard::{read_marker, recorded_privacy, resolved};
 use super::root::holds_state;
 use crate::identity::KEY_FILE;
 use crate::paths;
@@ -36,6 +37,7 @@ struct FolderRules {
     root: PathBuf,
     /// What the folder has recorded, including rules that another device has removed since.
     recorded: Filter,
+    marks: Marks,
     /// The rule files as they are now. The daemon may not have read them yet.
     current: Filter,
 }
@@ -76,7 +78,9 @@ impl HeldBack {
         for folder in &self.folders {
             let Some(path) = folder.path_of(&real) else { continue };
             let filters = [&folder.recorded, &folder.current];
-            if filters.iter().any(|filter| filter.singles_out(&path, is_directory)) {
+            if filters.iter().any(|filter| filter.singles_out(&path, is_directory))
+                || folder.was_held_back(&real)?
+            {
                 return Ok(Some(RULED));
             }
         }
@@ -87,15 +91,17 @@ impl HeldBack {
     fn enter(&mut self, path: &Path) -> io::Result<bool> {
         let dir = Dir::open(path, &Faults::default())?;
         if read_marker(&dir).map_err(unreadable)?.is_some() {
-            let recorded = recorded_filter(&dir).map_err(unreadable)?;
+            let (recorded, marks) = recorded_privacy(&dir).map_err(unreadable)?;
             self.folders.push(FolderRules {
                 root: path.into(),
                 recorded,
+                marks,
                 current: Filter::default(),
             });
         }
         for folder in &mut self.folders {
-            let git = folder.recorded.ignoring.gitignore.then_some(GIT_RULES_FILE);
+            let follows_git = folder.recorded.ignoring.gitignore;
+            let git = [GIT_RULES_FILE, GIT_EXCLUDE_FILE].into_iter().filter(|_| follows_git);
             for file in [RULES_FILE].into_iter().chain(git).map(|name| path.join(name)) {
                 if let Some(name) = folder.path_of(&file) {
                     read_rules(&file, &name, &mut folder.current.rules).map_err(unreadable)?;
@@ -107,6 +113,19 @@ impl HeldBack {
 }
 
 impl FolderRules {
+    /// Whether a file was held back under another name. No scan may have seen the rename yet.
+    fn was_held_back(&self, real: &Path) -> io::Result<bool> {
+        if self.marks.is_empty() {
+            return Ok(false);
+        }
+        let meta = unless_gone(Meta::of_path(real))?;
+        let Some((meta, created_ns)) = meta.and_then(|meta| Some((meta, meta.created_ns?))) else {
+            return Ok(false);
+        };
+        let mut names = self.marks.matching(Mark::Identity(meta.inode, created_ns));
+        Ok(names.any(|(_, old)| self.recorded.singles_out(old, meta.is_dir())))
+    }
+
     /// The path in the folder, unless it is outside. A rule also covers a name that cannot be synced.
     fn path_of(&self, real: &Path) -> Option<String> {
         let below = real.strip_prefix(&self.root).ok()?;

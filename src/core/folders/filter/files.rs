@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{BadRules, GIT_RULES_FILE, RULES_FILE, RuleTree, Rules, split};
+use super::{BadRules, RULE_FILES, RULES_FILE, RuleTree, Rules, split_rules_path};
 
 /// Old rules still apply for this long, because an editor may empty or remove the file while it saves it.
 const LINGER_MS: u64 = 2_000;
@@ -74,7 +74,7 @@ impl RuleFile {
 
 /// The paths that the rule files of a directory below the root may have.
 fn rule_files(directory: &str) -> impl Iterator<Item = String> {
-    [RULES_FILE, GIT_RULES_FILE].into_iter().map(move |name| format!("{directory}/{name}"))
+    RULE_FILES.into_iter().map(move |name| format!("{directory}/{name}"))
 }
 
 /// All rule files of a folder, by their paths.
@@ -215,12 +215,12 @@ impl RuleFiles {
     /// Notes that the applier is about to change a path. `git`: whether git's files count. Returns the rule
     /// files that this changes.
     pub fn expect(&mut self, path: &str, git: bool) -> Result<Vec<String>, BadRules> {
-        let (_, name) = split(path);
+        let (_, name) = split_rules_path(path);
         let directory = &path[..path.len() - name.len()];
         // Some disks ignore case.
-        let named = std::iter::once(RULES_FILE)
-            .chain(git.then_some(GIT_RULES_FILE))
-            .filter(|rules| name.eq_ignore_ascii_case(rules))
+        let named = RULE_FILES
+            .into_iter()
+            .filter(|rules| (git || *rules == RULES_FILE) && name.eq_ignore_ascii_case(rules))
             .map(|rules| format!("{directory}{rules}"));
         let linking = self.links.iter().filter(|(_, target)| target.eq_ignore_ascii_case(path));
         let changed: Vec<String> = named.chain(linking.map(|(link, _)| link.clone())).collect();
@@ -251,7 +251,7 @@ impl RuleFiles {
         let prefix = if path.is_empty() { String::new() } else { format!("{path}/") };
         let files = self.files.range(Arc::<str>::from(&*prefix)..).map(|(path, _)| path);
         let within = files.take_while(|path| path.starts_with(&prefix));
-        within.map(|path| split(path).0.to_owned()).collect()
+        within.map(|path| split_rules_path(path).0.to_owned()).collect()
     }
 
     /// The versions of a rule file that are replaced, or are about to be.
@@ -296,8 +296,8 @@ impl RuleFiles {
 
     /// Forgets git's files.
     pub fn drop_git(&mut self) {
-        self.files.retain(|path, _| split(path).1 != GIT_RULES_FILE);
-        self.expected.retain(|path| split(path).1 != GIT_RULES_FILE);
+        self.files.retain(|path, _| split_rules_path(path).1 == RULES_FILE);
+        self.expected.retain(|path| split_rules_path(path).1 == RULES_FILE);
     }
 
     /// The rules that apply.

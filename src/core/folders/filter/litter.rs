@@ -22,6 +22,16 @@ const EDITORS: [(&str, &str); 7] = [
     (".", ".kate-swp"),
 ];
 
+/// The endings that programs give a file until it is complete, in lower case.
+const DRAFTS: [&str; 8] =
+    [".tmp", ".temp", ".part", ".partial", ".crdownload", ".download", ".opdownload", ".!qb"];
+
+/// Whether a name says that its file is going to be renamed when it is complete.
+pub fn is_draft(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    DRAFTS.iter().any(|ending| name.ends_with(ending))
+}
+
 /// Whether this name is a file manager's cache, which has no use once its directory is otherwise empty.
 pub fn is_cache(name: &str) -> bool {
     CACHES.contains(&name)

@@ -1,9 +1,12 @@
-//! How withheld and excluded paths, the directories above them, and directories with replaced rules are recognised under
+//! How ignored, withheld and excluded paths, the directories above them, and directories with replaced rules are recognised under
 //! another name.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 
 use serde::{Deserialize, Serialize};
+
+use crate::index::is_within;
 
 /// A path keeps its marks from this many looks, because a scan may see its new file before it sees where the old one went.
 const LOOKS_KEPT: usize = 2;
@@ -76,6 +79,20 @@ impl Marks {
         self.by_mark.is_empty()
     }
 
+    /// The number of marked paths.
+    pub fn len(&self) -> usize {
+        self.by_path.len()
+    }
+
+    /// The marked paths at and below a path.
+    pub fn within<'a>(&'a self, path: &'a str) -> impl Iterator<Item = &'a String> {
+        let later = self.by_path.range::<str, _>((Bound::Included(path), Bound::Unbounded));
+        let alike = later.take_while(move |(other, _)| other.starts_with(path));
+        let marked =
+            alike.filter(move |(other, marks)| is_within(other, path) && !marks.is_empty());
+        marked.map(|(other, _)| other)
+    }
+
     /// The marks of a path, the latest one last.
     pub fn of(&self, path: &str) -> &[Mark] {
         self.by_path.get(path).map_or(&[], Vec::as_slice)
@@ -118,7 +135,7 @@ impl Marks {
 
     /// Forgets the marks of all other paths.
     pub fn retain(&mut self, keep: impl Fn(&str) -> bool) {
-        self.by_path.retain(|path, _| keep(path));
+        self.by_path.retain(|path, marks| !marks.is_empty() && keep(path));
         self.by_mark.retain(|(_, path)| self.by_path.contains_key(path));
     }
 

@@ -3,7 +3,7 @@
 //! A pattern can only match a path that contains its literal text. So each pattern is filed under a few of its literal
 //! bytes, and `gix_ignore` tries those that are filed under some bytes of the path.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gix_ignore::glob::Pattern;
 use gix_ignore::glob::pattern::Case;
@@ -22,6 +22,8 @@ pub(super) struct Patterns {
     filed: BTreeMap<u32, Vec<usize>>,
     /// The numbers of patterns without a key.
     unfiled: Vec<usize>,
+    /// The names that patterns have before their last slash.
+    directories: BTreeSet<Vec<u8>>,
 }
 
 /// Neither rules nor paths contain zero bytes, so keys of different lengths differ.
@@ -55,7 +57,9 @@ impl Patterns {
                 None => unfiled.push(number),
             }
         }
-        Patterns { all, filed, unfiled }
+        let names = all.iter().flat_map(|one| one.text.rsplit(|byte| *byte == b'/').skip(1));
+        let directories = names.map(<[u8]>::to_vec).collect();
+        Patterns { all, filed, unfiled, directories }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -77,6 +81,11 @@ impl Patterns {
                 (Some(slash), _) => top == Some(&pattern.text[..slash]),
             }
         })
+    }
+
+    /// Whether a pattern leads through a directory of this name.
+    pub fn names_directory(&self, name: &[u8]) -> bool {
+        self.directories.contains(name)
     }
 
     /// The numbers of the patterns that may match.

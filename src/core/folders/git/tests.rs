@@ -20,6 +20,7 @@ fn a_file_has_the_same_class_in_every_kind_of_repository() {
         for (name, class) in [
             ("objects/12/3456", Object),
             ("objects/pack/pack-1.idx", Object),
+            ("objects/pack/pack-1.keep", Plain),
             ("objects/12/tmp_obj_a", Temporary),
             ("objects/tmp_objdir-incoming-a/12/3456", Temporary),
             ("objects/maintenance.lock", Temporary),
@@ -48,6 +49,8 @@ fn a_file_has_the_same_class_in_every_kind_of_repository() {
         }
     }
     assert!(is_local(".git/worktrees/b/modules/lib/index"));
+    assert!(is_local("bare.git/worktrees/b/modules/lib/objects/12/3456"));
+    assert!(!is_local("bare.git/worktrees/b/modules/lib/main.c"));
     assert_eq!(GitFile::of(".github/index"), None);
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use kith_folders::filter::Mark;
+use kith_folders::filter::{Mark, split_rules_path};
 use kith_folders::index::above;
 use kith_folders::scan::ScanConditions;
 use kith_os::Meta;
@@ -11,6 +11,7 @@ use kith_os::Meta;
 use super::super::admin::EXCLUDED_MAX;
 use super::super::site::Site;
 use super::Guard;
+use super::ignored::is_watched;
 use super::marking::entry_mark;
 use crate::pieces::place::split;
 
@@ -19,22 +20,32 @@ pub(super) const WITHHELD_MAX: usize = 1 << 16;
 /// The paths of a set at and below a path.
 fn within<'a>(paths: &'a BTreeSet<String>, path: &str) -> impl Iterator<Item = &'a String> {
     // In the order of paths, `0` follows `/`.
-    paths.get(path).into_iter().chain(paths.range(format!("{path}/")..format!("{path}0")))
+    let below = (!paths.is_empty()).then(|| paths.range(format!("{path}/")..format!("{path}0")));
+    paths.get(path).into_iter().chain(below.into_iter().flatten())
 }
 
 impl Site {
     /// Whether a withheld or excluded path is at or below a path, or replaced rules apply there.
-    pub(super) fn needs_mark(&self, guard: &Guard, path: &str) -> bool {
+    pub(super) fn keeps_within(&self, guard: &Guard, path: &str) -> bool {
         within(&guard.saved.withheld, path).next().is_some()
             || within(&self.options.lock().selection.excluded, path).next().is_some()
             || guard.privacy.files.has_outgoing(path)
     }
 
+    /// Whether a rename of a path could publish anything.
+    pub(super) fn needs_mark(&self, guard: &Guard, path: &str) -> bool {
+        // Before the rules are read, any mark may belong to an ignored path.
+        let is_ruled = |path: &String| {
+            guard.conditions.epoch == 0 || is_watched(&guard.conditions.filter, path)
+        };
+        guard.privacy.marks.within(path).any(is_ruled) || self.keeps_within(guard, path)
+    }
+
     /// Forgets the marks that are not needed any more.
     pub(super) fn prune_marks(&self, guard: &mut Guard) {
-        let mut marks = std::mem::take(&mut guard.privacy.marks);
-        marks.retain(|path| self.needs_mark(guard, path));
-        guard.privacy.marks = marks;
+        let needless = guard.privacy.marks.within("").filter(|path| !self.needs_mark(guard, path));
+        let needless = BTreeSet::from_iter(needless.cloned());
+        guard.privacy.marks.retain(|path| !needless.contains(path));
     }
 
     /// Follows the inclusion of paths. The marks at their old names would withhold them again.
@@ -55,7 +66,7 @@ impl Site {
 
     /// Notes how to recognise the directory of a rule file, if rules apply there that a rename would leave behind.
     pub(super) fn mark_rules(&self, guard: &mut Guard, path: &str) {
-        let (directory, _) = split(path);
+        let (directory, _) = split_rules_path(path);
         if guard.privacy.files.has_outgoing(directory) {
             self.mark(guard, directory);
         }
@@ -76,7 +87,7 @@ impl Site {
         }
     }
 
-    /// Withholds what has come to a path from a withheld or excluded one.
+    /// Withholds what has come to a path from an ignored, withheld or excluded one.
     pub fn observe_entry(&self, path: &str, meta: &Meta) -> Arc<ScanConditions> {
         let guard = &mut *self.guard.lock();
         let (directory, name) = split(path);
@@ -98,13 +109,18 @@ impl Site {
             self.recognise(guard, (path, ""), *own.insert(self.with_content(path, outer)));
         }
         if (own.is_some() || meta.is_dir()) && self.needs_mark(guard, path) {
-            let marks = own.map_or_else(|| self.entry_marks(path), |mark| Ok(vec![mark]));
-            let marks =
-                marks.inspect_err(|error| log::debug!("the next scan marks {path}: {error}"));
-            for mark in marks.unwrap_or_default() {
-                // Marks are not part of the filter, which takes long to make.
-                guard.privacy_dirty |= guard.privacy.marks.insert(path, mark);
-            }
+            self.note_marks(guard, path, meta, own);
+        }
+    }
+
+    /// Notes the marks that a path has now. `own`: its own, if that was read already.
+    pub(super) fn note_marks(&self, guard: &mut Guard, path: &str, meta: &Meta, own: Option<Mark>) {
+        let own = own.or_else(|| Some(self.with_content(path, guard.outer_mark(path, meta)?)));
+        let marks = own.map_or_else(|| self.entry_marks(path), |mark| Ok(vec![mark]));
+        let marks = marks.inspect_err(|error| log::debug!("the next scan marks {path}: {error}"));
+        for mark in marks.unwrap_or_default() {
+            // Marks are not part of the filter, which takes long to make.
+            guard.are_marks_unsaved |= guard.privacy.marks.insert(path, mark);
         }
     }
 
@@ -115,10 +131,14 @@ impl Site {
         if matches!(known, Mark::Identity(..)) {
             guard.privacy.marks.remove(&old, known);
         }
-        guard.privacy_changed();
-        guard.privacy.files.follow_rename(&old, path);
-        self.include_moved(guard, &old, path);
-        self.withhold_moved(guard, &old, path);
+        guard.are_marks_unsaved = true;
+        let uncovered = self.uncovered(&guard.conditions.filter, &old, path);
+        if !uncovered.is_empty() || self.keeps_within(guard, &old) {
+            guard.privacy_changed();
+            guard.privacy.files.follow_rename(&old, path);
+            self.include_moved(guard, &old, path);
+            self.withhold_moved(guard, (&old, path), uncovered);
+        }
         if known.is_entry() {
             guard.privacy.marks.insert(path, known);
             self.mark(guard, path);
@@ -146,9 +166,11 @@ impl Site {
         }
     }
 
-    fn withhold_moved(&self, guard: &mut Guard, from: &str, to: &str) {
+    /// `uncovered`: the new paths of what was ignored.
+    fn withhold_moved(&self, guard: &mut Guard, (from, to): (&str, &str), uncovered: Vec<String>) {
         let mut kept = BTreeSet::from_iter(within(&guard.saved.withheld, from).cloned());
         kept.extend(within(&self.options.lock().selection.excluded, from).cloned());
+        kept.extend(uncovered.iter().map(|new| format!("{from}{}", &new[to.len()..])));
         let vacated = matches!(self.stat(from), Ok(None));
         for old in kept {
             let new = format!("{to}{}", &old[from.len()..]);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use kith_folders::filter::{Filter, RuleVersions, Selection};
+use kith_folders::filter::{Filter, Marks, RuleVersions, Selection};
 use kith_folders::{FolderId, OWN_DIRECTORY};
 use kith_os::{Dir, unless_gone};
 use kith_pieces::names::check_path;
@@ -38,12 +38,12 @@ fn read_record(root: &Dir) -> io::Result<Option<Vec<u8>>> {
     Ok(None)
 }
 
-/// What the record in a folder keeps from other devices.
-pub(in crate::folders) fn recorded_filter(root: &Dir) -> io::Result<Filter> {
-    let Some(bytes) = read_record(root)? else { return Ok(Filter::default()) };
+/// What the record in a folder keeps from other devices, and how to recognize that after a rename.
+pub(in crate::folders) fn recorded_privacy(root: &Dir) -> io::Result<(Filter, Marks)> {
+    let Some(bytes) = read_record(root)? else { return Ok(Default::default()) };
     let record =
         decode::<Record>(&bytes).ok_or_else(|| io::Error::other("its record is damaged"))?;
-    Ok(Filter {
+    let filter = Filter {
         rules: record.privacy.files.tree(RuleVersions::Replaced),
         ignoring: record.privacy.ignoring,
         selection: Selection {
@@ -51,7 +51,8 @@ pub(in crate::folders) fn recorded_filter(root: &Dir) -> io::Result<Filter> {
             ..Selection::default()
         },
         ..Filter::default()
-    })
+    };
+    Ok((filter, record.privacy.marks))
 }
 
 impl Site {

@@ -6,7 +6,10 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use kith_folders::entry::Kind;
-use kith_folders::filter::{Filter, GIT_RULES_FILE, RULES_BYTES_MAX, RULES_FILE, RuleVersions};
+use kith_folders::filter::{
+    Filter, GIT_EXCLUDE_FILE, GIT_RULES_FILE, RULES_BYTES_MAX, RULES_FILE, RuleVersions,
+    split_rules_path,
+};
 use kith_folders::git::GIT;
 use kith_folders::index::above;
 use kith_folders::scan::ScanConditions;
@@ -76,8 +79,9 @@ impl Site {
 
     /// Whether git may have written a rule file. It locks its index, and writes that last.
     fn may_be_checked_out(&self, path: &str) -> io::Result<bool> {
-        if split(path).1 == GIT_RULES_FILE {
-            return Ok(true);
+        let name = split_rules_path(path).1;
+        if name != RULES_FILE {
+            return Ok(name == GIT_RULES_FILE);
         }
         let written_ns = self.stat(path)?.map(|meta| meta.modified_ns());
         for git in above(path).chain([""]).map(|directory| join(directory, GIT)) {
@@ -130,7 +134,7 @@ impl Site {
         if files.observe(path, text.as_deref(), link, boot_ms()).map_err(io::Error::other)? {
             guard.privacy_changed();
             self.mark_rules(guard, path);
-            self.keep_tracked_synced(guard, split(path).0)?;
+            self.keep_tracked_synced(guard, split_rules_path(path).0)?;
         }
         Ok(())
     }
@@ -142,17 +146,28 @@ impl Site {
         directory: &str,
     ) -> io::Result<Arc<ScanConditions>> {
         let guard = &mut *self.guard.lock();
-        let git = guard.privacy.ignoring.gitignore.then_some(GIT_RULES_FILE);
-        if let Some(dir) = dir.filter(|_| git.is_some())
-            && unless_gone(dir.stat(GIT.as_bytes()))?.is_some()
+        let follows_git = guard.privacy.ignoring.gitignore;
+        let mut info = None;
+        if let Some(dir) = dir.filter(|_| follows_git)
+            && let Some(git) = unless_gone(dir.stat(GIT.as_bytes()))?
         {
             guard.tracked.add_work_tree(directory);
+            if git.is_dir() {
+                info = unless_gone(dir.child(GIT.as_bytes()).and_then(|git| git.child(b"info")))?;
+            }
         }
-        // The root's own file is read whenever the root is inspected.
-        for name in (!directory.is_empty()).then_some(RULES_FILE).into_iter().chain(git) {
+        let mut observe = |dir: Option<&Dir>, name: &str| {
             self.observe_rule_file(guard, dir, &join(directory, name)).map_err(|error| {
                 io::Error::other(format!("its ignore rules ({name}) cannot be read: {error}"))
-            })?;
+            })
+        };
+        // The root's own file is read whenever the root is inspected.
+        if !directory.is_empty() {
+            observe(dir, RULES_FILE)?;
+        }
+        if follows_git {
+            observe(dir, GIT_RULES_FILE)?;
+            observe(info.as_ref(), GIT_EXCLUDE_FILE)?;
         }
         self.update_conditions(guard);
         Ok(guard.conditions())
@@ -247,6 +262,7 @@ impl Site {
         if !std::mem::replace(&mut guard.privacy.files.surveyed, true) {
             guard.privacy_changed();
         }
+        self.sweep_marks(guard);
         let Some((replaced, paths)) = covered else { return self.release_ignored(guard) };
         if self.replaced(guard) != Some(replaced)
             || guard.saved.withheld.len() + paths.len() > WITHHELD_MAX

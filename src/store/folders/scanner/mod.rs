@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use kith_folders::entry::Kind;
 use kith_folders::event::Event;
-use kith_folders::filter::{GIT_RULES_FILE, RULES_FILE};
+use kith_folders::filter::{GIT_EXCLUDE_FILE, GIT_RULES_FILE, RULES_FILE, split_rules_path};
 use kith_folders::git::is_index;
 use kith_folders::index::{FolderPath, Row, Stamp, above};
 use kith_folders::scan::{Found, ScanReport, ScanTarget, Scope, WatchReport};
@@ -276,10 +276,10 @@ impl<'a> Scanner<'a> {
     }
 
     fn is_rule_file(&self, path: &str) -> bool {
-        let (above, name) = split(path);
+        let (above, name) = split_rules_path(path);
         let filter = &self.root.conditions.filter;
         let applies = name == RULES_FILE && !above.is_empty()
-            || name == GIT_RULES_FILE && filter.ignoring.gitignore;
+            || matches!(name, GIT_RULES_FILE | GIT_EXCLUDE_FILE) && filter.ignoring.gitignore;
         applies && !filter.skips(above, true)
     }
 

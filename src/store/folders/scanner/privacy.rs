@@ -15,15 +15,18 @@ use crate::pieces::place::split;
 pub(super) type Observed = BTreeMap<String, bool>;
 
 impl Scanner<'_> {
+    /// Whether renames must be followed, or may have to be.
     fn keeps_paths(&self) -> bool {
-        !self.root.conditions.filter.selection.excluded.is_empty() || self.site().has_marks()
+        self.root.conditions.filter.has_rules() || self.site().has_marks()
     }
 
-    /// Withholds a directory entry, or paths below it, if they were private under another name.
+    /// Withholds a directory entry, or paths below it, if they were held back under another name.
     pub(super) fn observe_entry(&mut self, path: &str, meta: &Meta) {
-        if self.keeps_paths() {
-            self.root.conditions = self.site().observe_entry(path, meta);
+        let site = self.site();
+        if !self.root.conditions.filter.selection.excluded.is_empty() || site.has_marks() {
+            self.root.conditions = site.observe_entry(path, meta);
         }
+        site.observe_ruled(&self.root.conditions.filter, path, meta);
     }
 
     fn observe_path(&mut self, path: &str) -> io::Result<()> {
