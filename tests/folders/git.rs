@@ -1,6 +1,7 @@
 //! Git repositories.
 
 mod background;
+mod own_files;
 mod tracked;
 mod unmergeable;
 

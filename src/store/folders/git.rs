@@ -1,6 +1,7 @@
 //! Follows git's rules for the files of a repository.
 
 pub(super) mod collection;
+pub(super) mod excludes;
 pub(super) mod index;
 pub(super) mod lock;
 mod objects;

@@ -9,8 +9,9 @@ use std::sync::Arc;
 use kith_folders::entry::Kind;
 use kith_folders::event::Apply;
 use kith_folders::filter::RULES_FILE;
-use kith_folders::git::{Class, class_of, is_index};
+use kith_folders::git::{Class, class_of, is_in_git, is_index};
 use kith_folders::index::is_within;
+use kith_folders::original_of;
 use kith_folders::sqlite::{Soundness, database_of};
 use kith_os::{CAPABILITIES, Dir, Meta, is_gone, unless_gone};
 use kith_pieces::names::{DEPTH_MAX, real};
@@ -118,6 +119,14 @@ impl Applier<'_> {
         };
         if !readable {
             return Err(Failure::Refused("the ignore rules must be a file in the folder"));
+        }
+        let copy = change.keep.as_ref().map_or(&change.path, |(beside, _)| beside);
+        if (kind.is_live() || change.keep.is_some())
+            && original_of(copy).is_some()
+            && !is_in_git(copy)
+            && let Err(error) = git::excludes::hide_conflict_copy(self.site, copy)
+        {
+            log::warn!("git may stage {}: {error}", self.site.path(copy).display());
         }
         Ok(self.site.expect_changes([&*change.path])?)
     }

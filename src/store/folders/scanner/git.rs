@@ -2,6 +2,7 @@
 
 use std::io;
 
+use kith_folders::filter::GIT_EXCLUDE_FILE;
 use kith_folders::git::config::has_unknown_format;
 use kith_folders::git::{Class, GitFile, is_index};
 use kith_folders::index::is_within;
@@ -47,6 +48,16 @@ impl Scanner<'_> {
                     .unwrap_or_else(|error| self.leave_alone(&file.sibling("refs"), &error));
             }
             Class::Config => self.observe_format(file, path),
+            _ if path == GIT_EXCLUDE_FILE => {
+                let _applying = site.applying.lock();
+                if let Err(error) = git::excludes::shield_own_directory(site) {
+                    log::debug!(
+                        "git clean may remove the history of {}: {error}",
+                        site.folder.name
+                    );
+                }
+                Ok(())
+            }
             _ if original_of(path).is_some_and(|original| is_index(&original)) => {
                 self.clear_needless_copy(path)
             }
