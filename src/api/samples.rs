@@ -476,7 +476,12 @@ pub fn leftovers() -> Leftovers {
     let lost = found("/srv/notes/todo.conflict-bob-2026-12-19-1432.txt", 120);
     let stayed = Some(found("/srv/notes/todo.txt", 140));
     let path = "/srv/notes/old.txt".into();
-    let trash = vec![TrashedFile { path, bytes: 9, replaced_ms: 1_800_000_000_000 }];
+    let trash = vec![TrashedFile {
+        path,
+        id: "0123456789abcdef".into(),
+        bytes: 9,
+        replaced_ms: 1_800_000_000_000,
+    }];
     Leftovers { conflicts: vec![LostVersion { lost, stayed }], trash, more: false }
 }
 

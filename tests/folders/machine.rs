@@ -271,7 +271,7 @@ impl Machine {
 
     pub fn join(&self, member: &Machine, options: &[&str]) {
         let ticket = member.folder(&["ticket", "notes"]);
-        self.folder(&[&["join", ticket.trim(), "notes"], options].concat());
+        self.folder(&[&["join", ticket.trim(), "notes", "--merge"], options].concat());
         self.until("it has met a member", |status| !list(&status["with"]).is_empty());
     }
 

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use rustix::fs::{XattrFlags, getxattr, setxattr};
 
-use crate::folders::machine::{converge, mentions, sharing, sync, texts};
+use crate::folders::machine::{converge, files_in, list, mentions, sharing, sync, texts};
+use crate::folders::sharing::assert_refused;
 
 #[test]
 #[ignore = "full: slow"]
@@ -70,4 +71,79 @@ fn the_tags_of_a_file_survive_an_edit_on_another_device_and_do_not_travel() {
     assert_eq!(&value, b"wedding");
     sync(&[&lap, &desk]);
     assert!(getxattr(desk.path("photo"), name, &mut value).is_err());
+}
+
+#[test]
+#[ignore = "full: slow"]
+#[cfg(target_os = "linux")]
+fn a_rewritten_file_waits_for_its_program_but_a_log_and_a_disk_image_do_not() {
+    use std::io::Write;
+    use std::os::unix::fs::FileExt;
+
+    let [desk, nas] = sharing(["desk", "nas"]);
+    for name in ["shorter", "longer", "empty", "log", "rotated", "image"] {
+        desk.write(name, "old text");
+    }
+    sync(&[&desk, &nas]);
+    let dumps = [("shorter", "new"), ("longer", "new text that is"), ("empty", "")];
+    let dumps = dumps.map(|(name, text)| {
+        let mut file = File::create(desk.path(name)).expect("emptied");
+        file.write_all(text.as_bytes()).expect("written");
+        file
+    });
+    let log = File::options().write(true).open(desk.path("log")).expect("there");
+    log.write_all_at(b" and more", 8).expect("written");
+    let mut rotated = File::options().append(true).open(desk.path("rotated")).expect("there");
+    rotated.set_len(0).and_then(|()| rotated.write_all(b"line")).expect("written");
+    let image = File::options().read(true).write(true).open(desk.path("image")).expect("there");
+    image.write_all_at(b"new blocks", 0).expect("written");
+    for (name, text) in [("log", "old text and more"), ("rotated", "line"), ("image", "new blocks")]
+    {
+        nas.until_has(name, text);
+    }
+    desk.until("the others are busy", |status| list(&status["busy"]).len() == 3);
+    for name in ["shorter", "longer", "empty"] {
+        assert_eq!(nas.read(name).as_deref(), Some("old text"), "{name}");
+    }
+
+    for mut file in dumps {
+        file.write_all(b" whole").expect("written");
+    }
+    nas.until_has("shorter", "new whole");
+    nas.until_has("longer", "new text that is whole");
+    nas.until_has("empty", " whole");
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn an_id_names_the_same_version_after_further_saves() {
+    let [desk, nas] = sharing(["desk", "nas"]);
+    let save = |text| {
+        desk.write("letter", text);
+        nas.until_has("letter", text);
+    };
+    save("first");
+    save("second");
+    let listed = desk.folder_json(&["versions", "notes/letter"]);
+    let id = crate::common::text(&listed["versions"][1]["id"]);
+    save("third");
+    desk.folder(&["restore", "notes/letter", "--id", &id]);
+    desk.until_has("letter", "first");
+    assert_refused(
+        desk.try_folder(&["restore", "notes/letter", "--id", "0"]),
+        "not in the history",
+    );
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn litter_in_a_directory_that_another_device_deletes_goes_to_the_history() {
+    let [desk, nas] = sharing(["desk", "nas"]);
+    desk.write("album/photo", "photo");
+    nas.until_has("album/photo", "photo");
+    nas.write("album/desktop.ini", "my settings");
+    nas.write("album/@eaDir/photo/tags", "my tags");
+    desk.sh("rm -r notes/album");
+    crate::common::wait_until("the directory is gone", || !nas.path("album").exists());
+    assert_eq!(texts(&files_in(&nas.path(".kith/trash"))), ["my settings", "my tags", "photo"]);
 }

@@ -97,6 +97,8 @@ fn an_offer_can_be_declined_withdrawn_and_made_again_with_more_access() {
     desk.folder(&share);
     assert_eq!(until_offered(&lap, 1)[0]["upgrade"], true);
     lap.folder(&["accept", "notes"]);
+    lap.until_held("restricted");
+    lap.folder(&["confirm", "notes"]);
     desk.until_has("own", "later");
     desk.write("todo", "bread");
     lap.until_has("todo", "bread");
@@ -151,6 +153,41 @@ fn without_a_member_list_access_cannot_be_taken_back() {
 
 #[test]
 #[ignore = "full: slow"]
+fn a_directory_with_files_is_joined_only_with_merge() {
+    let [desk, lap] = running(["desk", "lap"]);
+    desk.add(&[]);
+    lap.write("taxes", "mine");
+    let ticket = desk.folder(&["ticket", "notes"]);
+    assert_refused(lap.try_folder(&["join", ticket.trim(), "notes"]), "--merge");
+    assert!(!lap.path(".kith").exists());
+    lap.folder(&["join", ticket.trim(), "notes", "--merge"]);
+    desk.until_has("taxes", "mine");
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_reader_that_is_offered_write_access_holds_what_it_has_changed() {
+    let [desk, lap] = running(["desk", "lap"]);
+    desk.write("shared", "text");
+    desk.add(&[]);
+    let ticket = desk.folder(&["ticket", "notes", "--read-only"]);
+    lap.folder(&["join", ticket.trim(), "notes"]);
+    lap.until_has("shared", "text");
+    lap.sh("rm notes/shared");
+    lap.until("it has seen that", |status| status["local_changes"] == 1);
+    desk.folder(&["share", "notes", "--with", "lap"]);
+    until_offered(&lap, 1);
+    lap.folder(&["accept", "notes"]);
+    lap.until_held("restricted");
+    assert_eq!(desk.read("shared").as_deref(), Some("text"));
+    lap.folder(&["revert", "notes"]);
+    lap.until_has("shared", "text");
+    lap.write("new", "from lap");
+    desk.until_has("new", "from lap");
+}
+
+#[test]
+#[ignore = "full: slow"]
 fn a_writer_that_rejoins_read_only_stays_a_reader_after_a_restart() {
     let [mut desk, mut lap] = sharing(["desk", "lap"]);
     lap.folder(&["leave", "notes"]);
@@ -200,6 +237,9 @@ fn an_admin_restricts_excludes_and_readmits_a_member_on_all_machines() {
 
     desk.folder(&["share", "notes", "--with", "lap"]);
     lap.until_has("second", "2");
+    lap.until_held("restricted");
+    assert_eq!(nas.read("own"), None);
+    lap.folder(&["confirm", "notes"]);
     nas.until_has("own", "kept");
     assert_eq!(converge(&[&desk, &nas, &lap]).len(), 3);
     until_offered(&lap, 0);

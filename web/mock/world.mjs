@@ -159,7 +159,7 @@ export class World {
         ] }],
       }),
     ];
-    this.trash = ["todo.txt", "recipes/old soup.md"].map((name, n) => ({ path: `/home/alice/notes/${name}`, bytes: 1800 * (n + 1), replaced_ms: Date.now() - 86_400_000 * (n + 1) }));
+    this.trash = ["todo.txt", "recipes/old soup.md"].map((name, n) => ({ path: `/home/alice/notes/${name}`, id: String(n).padStart(16, "0"), bytes: 1800 * (n + 1), replaced_ms: Date.now() - 86_400_000 * (n + 1) }));
     const letter = (from, text, minutes, read) => from && this.inbox.push({ id: idOf(text).slice(0, 32), from, text, created_ms: Date.now() - minutes * 60_000 - 800, received_ms: Date.now() - minutes * 60_000, order: this.inbox.length + 1, seq: this.inbox.length + 1, read, request: false });
     letter(bob, "lunch at twelve?", 90, true);
     letter(carol, "The backup ran.\nAll 214 files are verified.\n\n— carol's cron", 42, true);

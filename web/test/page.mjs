@@ -816,7 +816,7 @@ const tests = {
     await folder.locator("> details > summary").click();
     await folder.locator(".changes").click();
     await page.click("dialog .versions");
-    assert.deepEqual(await restored(page.locator("dialog .restore")), { path: "/home/alice/thesis/chapter 1.tex", version: 1 });
+    assert.deepEqual(await restored(page.locator("dialog .restore")), { path: "/home/alice/thesis/chapter 1.tex", id: "0000000000000001" });
     await page.waitForSelector("dialog [name=undo]");
     await page.keyboard.press("Escape");
     await folder.locator(".wait").click();

@@ -72,8 +72,10 @@ impl Handler<AddFolder> for Folders {
             gitignore,
             on_demand,
             create,
+            merge,
             plain,
         } = message;
+        let merge = merge || ticket.is_none();
         let (caller, later) = Caller::new();
         let key = match &ticket {
             Some(ticket) => Ok(ticket.key),
@@ -97,6 +99,7 @@ impl Handler<AddFolder> for Folders {
                     gitignore,
                     selection: Selection { on_demand, ..Selection::default() },
                     create,
+                    merge,
                 })
                 .map_err(refused)?;
             store.remember(&folder.key.id(), &members).map_err(refused)?;

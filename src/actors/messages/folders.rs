@@ -37,6 +37,8 @@ pub struct AddFolder {
     pub on_demand: bool,
     /// Whether a missing directory is created. If not, it is an error.
     pub create: bool,
+    /// Whether the directory of a joined folder may have files. They are then published.
+    pub merge: bool,
     /// Whether the ticket may name encrypted replicas of other folders.
     pub plain: bool,
 }

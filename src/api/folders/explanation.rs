@@ -209,7 +209,7 @@ fn words(why: &Why, about: &str, found: &FoundPath, view: &View) -> Words {
                 Cause::ReceiveOnly => {
                     Some(format!("{KITH} folder revert {folder} (discards all local changes)"))
                 }
-                Cause::Unverified | Cause::MassChange => Some(format!(
+                Cause::Unverified | Cause::MassChange | Cause::Restricted => Some(format!(
                     "{KITH} folder confirm {folder} (sends all held changes, revert discards them)"
                 )),
                 _ => Some(format!("{KITH} folder list {folder} (says what helps)")),

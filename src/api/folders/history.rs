@@ -56,6 +56,9 @@ pub struct AskRestore {
     /// Restore the version of a file with this number, as `GET folders/versions` lists it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u32>,
+    /// Restore the version of a file with this `id`. Unlike a number, it stays the same when the file changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
     /// Restore the state at this time, Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<u64>,
@@ -79,7 +82,6 @@ pub struct Restored {
     /// if there is none.
     pub replaced_ms: u64,
     /// Number of restored paths.
-    #[serde(default = "one")]
     pub restored: u64,
     /// Their size in bytes.
     pub bytes: u64,
@@ -110,11 +112,6 @@ pub struct Restored {
     pub unasked: Vec<FolderMember>,
     /// Devices whose history cannot tell the state at `at_ms`: it is too short or damaged, or a clock was wrong.
     pub undated: Vec<FolderMember>,
-}
-
-/// A daemon that does not report the number has restored exactly one file.
-fn one() -> u64 {
-    1
 }
 
 /// A path that could not be restored.
@@ -148,6 +145,8 @@ pub struct PathVersion {
     pub path: String,
     /// 0 for the current version, 1 for the one before it, and so on.
     pub number: u32,
+    /// Names this version of the path for as long as it exists.
+    pub id: String,
     /// What it is.
     pub kind: VersionKind,
     /// Its size in bytes; 0 unless it is a file.
@@ -252,6 +251,17 @@ async fn restore_file(
 }
 
 fn selection(ask: &AskRestore) -> Result<Select, Failure> {
+    if let Some(id) = &ask.id {
+        if ask.version.is_some() || ask.at_ms.is_some() || ask.removed {
+            return Err(Failure::usage(
+                "id conflicts with version, at_ms and removed",
+                "send only one",
+            ));
+        }
+        return u64::from_str_radix(id, 16).map(Select::Id).map_err(|_| {
+            Failure::usage("this is not the id of a version", "take one from the list of versions")
+        });
+    }
     match (ask.version, ask.at_ms) {
         (None, None) if ask.removed => Ok(Select::BeforeRemoval),
         _ if ask.removed => {
@@ -353,6 +363,7 @@ fn members(ids: &[NodeId], view: &View) -> Vec<FolderMember> {
 
 fn path_version(version: FileVersion, view: &View) -> PathVersion {
     PathVersion {
+        id: format!("{:016x}", version.id()),
         holders: version.holders.iter().map(|holder| labelled(holder.device(), view)).collect(),
         content: version.kind.content().map(content_id),
         media_type: version.kind.content().and(media_type(&version.path)).map(str::to_owned),

@@ -58,6 +58,9 @@ pub struct AskFolder {
     /// Whether a missing directory is created; true by default. If false, a missing directory is an error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub create: Option<bool>,
+    /// With a ticket, whether `path` may have files already. They are sent to all members.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub merge: bool,
     /// Whether the ticket may name encrypted replicas of other folders, which can then read this one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub plain: bool,
@@ -102,6 +105,7 @@ async fn add_folder(
         gitignore,
         on_demand,
         create,
+        merge,
         plain,
     } = body.into_inner();
     let message = AddFolder {
@@ -112,6 +116,7 @@ async fn add_folder(
         gitignore,
         on_demand,
         create: create.unwrap_or(true),
+        merge,
         plain,
     };
     let added = context.ask_patiently(message).await?;

@@ -45,6 +45,9 @@ pub enum FolderVerb {
         ticket: String,
         /// The local directory; created if missing
         dir: PathBuf,
+        /// Allow DIR to have files already; they are sent to all members
+        #[arg(long)]
+        merge: bool,
         /// Let a device in the ticket read this folder although it is an encrypted replica of
         /// another
         #[arg(long)]
@@ -382,6 +385,9 @@ pub struct RestoreArgs {
     /// Restore this version of a file, as numbered by folder versions
     #[arg(long, value_name = "N", conflicts_with = "at")]
     pub version: Option<u32>,
+    /// Restore the version with this id of folder versions --json; unlike a number, it never shifts
+    #[arg(long, value_name = "ID", conflicts_with_all = ["version", "at", "removed", "from_read_only"])]
+    pub id: Option<String>,
     /// Restore the state at this time: "2h ago", yesterday, "2026-12-24 14:30", RFC 3339, or @UNIXSECONDS
     #[arg(long, value_name = "TIME")]
     pub at: Option<String>,

@@ -104,6 +104,7 @@ fn restore_path(
         path,
         removed: args.removed,
         version: args.version,
+        id: args.id.clone(),
         at_ms,
         to: args.to.as_deref().map(absolute).transpose()?,
         dry_run: args.dry_run,

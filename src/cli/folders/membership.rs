@@ -51,9 +51,10 @@ pub fn join(
     ticket: &str,
     dir: &Path,
     mode: FolderMode,
+    merge: bool,
     plain: bool,
 ) -> Result<(), CliError> {
-    let ask = AskFolder { ticket: Some(ticket.to_owned()), plain, ..request(dir, mode)? };
+    let ask = AskFolder { ticket: Some(ticket.to_owned()), merge, plain, ..request(dir, mode)? };
     register(client, dir, &ask)?;
     let next = format!("{KITH} folders shows it");
     print(&format!("joined the folder in {}; {next}\n", sentence(&ask.path)))
@@ -69,6 +70,7 @@ fn request(dir: &Path, mode: FolderMode) -> Result<AskFolder, CliError> {
         gitignore,
         on_demand,
         create: None,
+        merge: false,
         plain: false,
     })
 }

@@ -61,8 +61,8 @@ pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<
             browsing::cat(&asking(Some(path), is_partial)?, path, *version)
         }
         FolderVerb::Add { dir, mode } => membership::add(&client()?, dir, *mode),
-        FolderVerb::Join { ticket, dir, plain, mode } => {
-            membership::join(&client()?, ticket, dir, *mode, *plain)
+        FolderVerb::Join { ticket, dir, merge, plain, mode } => {
+            membership::join(&client()?, ticket, dir, *mode, *merge, *plain)
         }
         FolderVerb::Ticket { folder, read_only } => {
             membership::ticket(&client()?, folder, *read_only)

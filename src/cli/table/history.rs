@@ -212,6 +212,7 @@ mod tests {
 
     fn version(number: u32) -> PathVersion {
         PathVersion {
+            id: format!("{number:016x}"),
             path: "to\ndo".into(),
             number,
             kind: VersionKind::File,
@@ -263,6 +264,7 @@ mod tests {
     #[test]
     fn a_restore_names_failures_and_the_command_that_undoes_it() {
         let ask = AskRestore {
+            id: None,
             path: "/srv/bob's notes".into(),
             version: None,
             at_ms: None,

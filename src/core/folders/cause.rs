@@ -39,6 +39,8 @@ pub enum Cause {
     Unverified,
     #[error("its local change is held as a part of a mass change")]
     MassChange,
+    #[error("its local change is held, because this device had no write access")]
+    Restricted,
     #[error("it is damaged on this disk, so it is not sent")]
     Damaged,
     #[error("another device has a newer version")]

@@ -47,6 +47,12 @@ impl Seen {
         Seen { kind: Kind::Deleted, modified_ns }
     }
 
+    /// Names this version among those of its path, on any device and at any time.
+    pub fn id(&self) -> u64 {
+        let parts = [self.kind.fingerprint(), self.modified_ns.cast_unsigned()];
+        fnv1a(parts.into_iter().flat_map(u64::to_be_bytes))
+    }
+
     /// Whether the disk is as this entry says. The dates of directories are not compared.
     pub fn is_as(&self, entry: &Entry) -> bool {
         self.kind == entry.kind

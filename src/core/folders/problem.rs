@@ -200,6 +200,9 @@ impl fmt::Display for HeldDirectory {
             HoldReason::Unmounted => write!(f, "the file system at {place} is not mounted"),
             HoldReason::MassChange => write!(f, "a mass change in {place} needs confirmation"),
             HoldReason::Damaged => write!(f, "{place} is damaged"),
+            HoldReason::Restricted => {
+                write!(f, "{place} was changed while this device had no write access")
+            }
         }
     }
 }

@@ -79,6 +79,19 @@ pub struct FolderState {
 pub struct NamedState {
     /// The encrypted replicas of other folders that the user has let read this one.
     pub plain_replicas: BTreeSet<NodeId>,
+    pub restriction: Restriction,
+}
+
+/// Whether the folder's other devices let this one write. What it has changed while they did not
+/// was never meant for them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Restriction {
+    #[default]
+    None,
+    /// Its key or the member list forbids it.
+    InForce,
+    /// It may write again, and its changes wait for confirmation.
+    Lifted,
 }
 
 /// What is needed to follow renamed directories.

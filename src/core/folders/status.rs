@@ -162,6 +162,8 @@ pub enum HoldReason {
     MassChange,
     /// The content of a file has changed although its size and times have not.
     Damaged,
+    /// The changes were made while this node had no write access.
+    Restricted,
 }
 
 /// Local changes below a directory are held.

@@ -9,7 +9,7 @@ use kith_folders::{FolderId, FolderKey};
 use kith_os::{Dir, name, unless_gone};
 
 use super::admin::unusable;
-use super::guard::{marker_text, read_marker};
+use super::guard::{last_synced_ms, read_marker};
 use super::tables::{Folder, Item};
 use super::{AddError, FolderStore, NewFolder};
 use crate::database::encode;
@@ -54,14 +54,7 @@ impl FolderStore {
                 let usable = name::check(name.as_bytes()).is_ok();
                 self.free_directory(parent, if usable { name } else { FALLBACK_NAME })?
             }
-            Destination::At { path, merge } => {
-                if !merge
-                    && !self.is_vacant_or_marked(path, &offer.key.id()).map_err(unusable(path))?
-                {
-                    return Err(AddError::NotEmpty(path.clone()));
-                }
-                path.clone()
-            }
+            Destination::At { path, .. } => path.clone(),
         };
         self.add(&NewFolder {
             key: offer.key,
@@ -71,6 +64,7 @@ impl FolderStore {
             gitignore,
             selection,
             create: true,
+            merge: matches!(to, Destination::At { merge: true, .. }),
         })
     }
 
@@ -101,12 +95,16 @@ impl FolderStore {
         Err(unusable(&parent.join(name))(ErrorKind::AlreadyExists.into()))
     }
 
-    /// Whether a directory is missing, empty, or a copy of this folder.
-    fn is_vacant_or_marked(&self, path: &Path, id: &FolderId) -> io::Result<bool> {
-        let Some(root) = unless_gone(Dir::open(path, &self.0.shared.faults))? else {
-            return Ok(true);
-        };
-        Ok(read_marker(&root)? == Some(marker_text(id)) || is_empty(path)?)
+    /// Whether a directory is empty, is marked as a folder, or is the one in which this folder was left.
+    pub(super) fn is_vacant_or_copy(
+        &self,
+        root: &Dir,
+        path: &Path,
+        id: &FolderId,
+    ) -> io::Result<bool> {
+        let left_ms = self.0.shared.tables.item(id, Item::Generation).map_err(io::Error::other)?;
+        let was_left = left_ms.is_some() && unless_gone(last_synced_ms(root))? == left_ms;
+        Ok(was_left || read_marker(root)?.is_some() || is_empty(path)?)
     }
 }
 

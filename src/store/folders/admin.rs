@@ -51,7 +51,7 @@ pub enum AddError {
          prints; to start a new folder, first delete {0}/.kith/folder"
     )]
     Marked(String),
-    /// The directory for an offered folder has files.
+    /// The directory for another device's folder has files.
     #[error(
         "{} is not empty, and its files would be sent to all members. Choose another directory, or add --merge",
         .0.display()
@@ -121,6 +121,8 @@ pub struct NewFolder {
     pub selection: Selection,
     /// Whether a missing directory is created.
     pub create: bool,
+    /// Whether it may have files that are no copy of this folder. They are then published.
+    pub merge: bool,
 }
 
 pub(super) fn unusable(path: &Path) -> impl Fn(io::Error) -> AddError {
@@ -157,6 +159,9 @@ impl FolderStore {
         let root = Dir::open(&path, &self.0.shared.faults).map_err(unusable(&path))?;
         if holds_state(&root).map_err(unusable(&path))? {
             return Err(AddError::Private(path));
+        }
+        if !new.merge && !self.is_vacant_or_copy(&root, &path, &id).map_err(unusable(&path))? {
+            return Err(AddError::NotEmpty(path));
         }
         mark(&root, &path, &id)?;
         let name = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();

@@ -42,8 +42,10 @@ pub struct LostVersion {
 /// A file in the trash of a folder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TrashedFile {
-    /// The path that it had. `POST folders/restore` with this path restores it.
+    /// The path that it had. `POST folders/restore` with this path and `id` restores it.
     pub path: String,
+    /// The id of this version.
+    pub id: String,
     /// Its length in bytes.
     pub bytes: u64,
     /// When it was replaced or deleted, Unix milliseconds.
@@ -128,7 +130,13 @@ fn trash(site: &Site) -> io::Result<Vec<TrashedFile>> {
                 files.sort_by_key(newest_first);
                 files.truncate(LISTED_MAX + 1);
             }
-            files.push(TrashedFile { path, bytes: stored.bytes, replaced_ms: row.record.until_ms });
+            let id = format!("{:016x}", row.record.seen.id());
+            files.push(TrashedFile {
+                path,
+                id,
+                bytes: stored.bytes,
+                replaced_ms: row.record.until_ms,
+            });
         }
         ControlFlow::Continue(())
     });

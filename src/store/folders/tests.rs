@@ -76,6 +76,7 @@ impl Bench {
             gitignore: false,
             selection: Default::default(),
             create: true,
+            merge: true,
         };
         bench.store.add(&new).unwrap();
         bench.store.recall(&bench.id).unwrap();

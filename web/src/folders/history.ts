@@ -37,11 +37,11 @@ async function show(box: HTMLElement, controls: HTMLFieldSetElement | null, work
 }
 
 /** Writes an old version to another directory, so that it can be looked at without restoring it. */
-function saveCopy(folder: Folder, { path, number }: PathVersion): void {
+function saveCopy(folder: Folder, { path, number, id }: PathVersion): void {
   const directory = { name: "to", label: "Directory", hint: "~/restored", required: true, max: 4096, beside: browseButton({ title: "Choose a directory", folders: true }) };
   formDialog(`Save a copy of version ${number}`, "The copy is saved on the device that runs kith. The current version stays as it is.", [directory], "Save", async (data) => {
     const to = textIn(data, "to");
-    const { failures = [] } = await post<Restored>("folders/restore", { path: `${folder.path}/${path}`, version: number, to });
+    const { failures = [] } = await post<Restored>("folders/restore", { path: `${folder.path}/${path}`, id, to });
     if (failures[0]) throw new Refused({ code: "refused", what: "cannot save the copy", why: failures[0].why, try: "" });
     said(`Saved a copy of ${visible(path, PATH_MAX)} in ${visible(to, PATH_MAX)}`);
   }, "save copy");
@@ -131,7 +131,7 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", fi
   }
 
   function versionRow(version: PathVersion): HTMLElement {
-    const onclick = (): void => restore({ path: `${folder.path}/${version.path}`, version: version.number, ...target() });
+    const onclick = (): void => restore({ path: `${folder.path}/${version.path}`, id: version.id, ...target() });
     const shown = { ...version, name: version.path, about: versionLine(version), path: `${folder.path}/${version.path}` };
     return row(file ? "" : version.path, versionLine(version), !!version.content && button("View", "small view", () => openPreview(folder.path, [shown], 0)),
       version.number > 0 && !!version.content && !version.media_type && !version.deleted && button("Compare", "small compare", () => compare(shown.path, version)),

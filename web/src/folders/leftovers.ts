@@ -33,8 +33,8 @@ function fill(box: HTMLElement, root: string, { conflicts, trash, more }: Leftov
   const conflict = ({ lost, stayed }: LostVersion): HTMLElement =>
     h("ul", { class: "conflict", "data-conflict": lost.path }, stayed ? version("Current", stayed) : null, version("Conflict copy", lost),
       h("li", {}, button("Compare and resolve…", "small resolve", () => resolve(lost))));
-  const restore = async ({ path }: TrashedFile): Promise<void> => {
-    await attempt(call("folders/restore", { path }), () => `Restored ${below(path)}`);
+  const restore = async ({ path, id }: TrashedFile): Promise<void> => {
+    await attempt(call("folders/restore", { path, id }), () => `Restored ${below(path)}`);
     changed();
   };
   const trashed = (file: TrashedFile): HTMLElement =>

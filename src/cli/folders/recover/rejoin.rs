@@ -105,7 +105,7 @@ pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
         let ticket =
             FolderTicket { key, name: Text::first_of("folder"), hints: Default::default() };
         let mode = FolderMode::default();
-        membership::join(&client, &ticket.to_string(), &args.dir, mode, false)?;
+        membership::join(&client, &ticket.to_string(), &args.dir, mode, true, false)?;
         let was_unfinished = UnfinishedRecovery::end(&args.dir)
             .map_err(|error| failure(&error.to_string(), "repeat this command"))?;
         if was_unfinished {

@@ -13,7 +13,7 @@ use kith_mesh::access::{Access, FolderRole};
 use kith_mesh::record::LABEL_BYTES_MAX;
 
 use super::removals::Acceptances;
-use super::{Folder, Turn, view};
+use super::{Folder, Phase, Turn, view};
 use crate::contact::Urgency;
 use crate::event::Effect;
 use crate::folder::Miss;
@@ -21,6 +21,7 @@ use crate::frame::{Absence, FolderFrame, MEMBERS_MAX};
 use crate::holder::Holder;
 use crate::key::FolderId;
 use crate::removal::{Accepted, Removed};
+use crate::state::Restriction;
 
 /// The role that the member list gives a node in a folder, whether or not the node is permitted otherwise.
 pub(crate) fn restriction(access: &Access, folder: &FolderId, id: &NodeId) -> FolderRole {
@@ -95,8 +96,28 @@ impl Folder {
         changed
     }
 
-    /// A node that may not write keeps its changes to itself, and publishes them when it may again.
+    /// Holds what was changed without write access, until the user has confirmed or discarded all of it.
+    pub(super) fn follow_restriction(&mut self, turn: &mut Turn) {
+        let old = self.state.named.restriction;
+        // The first scan may yet find such changes.
+        let may_have_changes =
+            !self.index.local_changes().is_empty() || self.phase != Phase::Running;
+        let new = match old {
+            _ if !self.key.writes() || self.rights.own_role < FolderRole::Write => {
+                Restriction::InForce
+            }
+            Restriction::InForce | Restriction::Lifted if may_have_changes => Restriction::Lifted,
+            _ => Restriction::None,
+        };
+        if new != old {
+            self.state.named.restriction = new;
+            self.save_state_now(turn);
+        }
+    }
+
+    /// A node that may not write keeps its changes to itself.
     fn follow_own_role(&mut self, turn: &mut Turn) {
+        self.follow_restriction(turn);
         self.publisher.abandon_settling();
         self.alerts.local = None;
         self.replicas.touch_all();

@@ -144,6 +144,7 @@ impl Folder {
 
     /// Has the changes that have settled scanned once more.
     pub(super) fn settle_local_changes(&mut self, turn: &mut Turn) {
+        self.follow_restriction(turn);
         let has_changes = !self.index.local_changes().is_empty();
         if !has_changes && std::mem::take(&mut self.state.awaiting_confirmation) {
             self.state_changed(turn.now);

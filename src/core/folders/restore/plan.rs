@@ -118,6 +118,12 @@ pub fn plan(
             Select::BeforeRemoval => Choice::Nothing,
             Select::Previous if is_file => previous(catalog, path, row),
             Select::Previous => deleted(candidates, row),
+            Select::Id(id) if row.is_some_and(|row| row.seen().id() == id) => Choice::Current,
+            Select::Id(id) => {
+                let mut versions = catalog.numbered(path, row).filter(|_| is_file);
+                let found = versions.find(|(_, version)| version.record.seen.id() == id);
+                Choice::Exact(found.ok_or(FolderRefusal::NoSuchId)?.1)
+            }
             Select::Number(_) if !is_file => return Err(FolderRefusal::NumberOfDirectory),
             Select::Number(0) if row.is_some_and(|row| row.kind().has_content()) => Choice::Current,
             Select::Number(wanted) => {

@@ -5,6 +5,7 @@ use kith_mesh::NodeId;
 use super::Timelines;
 use crate::Holder;
 use crate::entry::Kind;
+use crate::index::Seen;
 
 /// Which version to restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,6 +14,8 @@ pub enum Select {
     Previous,
     /// The version of a file with this [`FileVersion::number`].
     Number(u32),
+    /// The version of a file with this [`FileVersion::id`]. Numbers shift with each change.
+    Id(u64),
     /// The state at this time, Unix milliseconds.
     At(u64),
     /// For each path that is as a removed node has left it after its removal, the state before.
@@ -47,6 +50,13 @@ pub struct FileVersion {
     pub here: bool,
     /// Connected members and replicas that have its content.
     pub holders: Vec<Holder>,
+}
+
+impl FileVersion {
+    /// Its [`Seen::id`].
+    pub fn id(&self) -> u64 {
+        Seen { kind: self.kind.clone(), modified_ns: self.modified_ns }.id()
+    }
 }
 
 /// The versions of a file, or of all files below a directory.
@@ -112,6 +122,9 @@ pub enum FolderRefusal {
     /// The file has fewer versions.
     #[error("version {0} does not exist")]
     NoSuchNumber(u32),
+    /// No history that could be read has a version with the id.
+    #[error("this version is not in the history of this device or of a connected member")]
+    NoSuchId,
     /// Version numbers belong to single files.
     #[error("a version number applies to a file, and this is a directory")]
     NumberOfDirectory,

@@ -4,6 +4,7 @@ use crate::cause::Cause;
 use crate::folder::FolderView;
 use crate::folder::wants::Origin;
 use crate::index::{FolderPath, is_within};
+use crate::state::Restriction;
 use crate::status::{HeldDirectory, HoldReason, PATHS_SHOWN};
 
 impl<'a> FolderView<'a> {
@@ -46,6 +47,8 @@ impl<'a> FolderView<'a> {
             Some(Cause::ReceiveOnly)
         } else if self.is_unverified(path) {
             Some(Cause::Unverified)
+        } else if self.state.named.restriction != Restriction::None {
+            Some(Cause::Restricted)
         } else {
             self.state.awaiting_confirmation.then_some(Cause::MassChange)
         }
@@ -71,11 +74,15 @@ impl<'a> FolderView<'a> {
             hold.reason == HoldReason::Unmounted
                 || undecided && self.has_local_changes_within(&hold.path)
         };
-        let mass = HeldDirectory { path: String::new(), reason: HoldReason::MassChange };
+        let of_all = match self.state.named.restriction {
+            Restriction::Lifted => Some(HoldReason::Restricted),
+            _ => self.state.awaiting_confirmation.then_some(HoldReason::MassChange),
+        };
+        let of_all = of_all.filter(|_| undecided);
         self.unverified()
             .filter(holding)
             .cloned()
-            .chain((undecided && self.state.awaiting_confirmation).then_some(mass))
+            .chain(of_all.map(|reason| HeldDirectory { path: String::new(), reason }))
             .chain(self.damage.holds())
             .collect()
     }

@@ -27,7 +27,7 @@ pub(super) fn may_concern(
             options.to.is_some() && folder.selection().is_some_and(|all| all.defers(path))
         }
         Select::At(at_ms) => record.until_ms > at_ms.saturating_add_signed(ahead_ms),
-        Select::Previous | Select::Number(_) => record.fate == Fate::Deleted,
+        Select::Previous | Select::Number(_) | Select::Id(_) => record.fate == Fate::Deleted,
         // A record does not say who has deleted the file.
         Select::BeforeRemoval => folder.removals.nodes().iter().any(|one| {
             one.is_named(&record.by) && record.since_ms >= one.removal.at_ms

@@ -3,7 +3,7 @@
 use kith_base::wire::bounded::List;
 use kith_folders::event::{Command, Event, RateLimits};
 use kith_folders::frame::FolderFrame;
-use kith_folders::status::Presence;
+use kith_folders::status::{HoldReason, Presence};
 use kith_mesh::access::{Access, AccessHold, FolderRole};
 
 use super::{members, play};
@@ -130,7 +130,7 @@ fn the_changes_of_a_node_with_the_role_read_are_ignored() {
 }
 
 #[test]
-fn a_restricted_node_says_so_and_keeps_its_changes_for_later() {
+fn a_restricted_node_says_so_and_holds_its_changes_when_it_may_write_again() {
     for role in [FolderRole::Read, FolderRole::Excluded] {
         play(members(2), move |world| {
             world.set_role(1, role);
@@ -146,7 +146,17 @@ fn a_restricted_node_says_so_and_keeps_its_changes_for_later() {
             assert!(!world.files(0).contains_key("own"));
             world.set_role(1, FolderRole::Write);
             world.wait();
+            world.restart(1);
+            world.wait();
+            let holds = Vec::from_iter(world.row(1).holds.iter().map(|hold| hold.reason));
+            assert_eq!(holds, [HoldReason::Restricted]);
+            assert!(world.files(0).contains_key("b.txt") && !world.files(0).contains_key("own"));
+            world.ask(1, Command::Confirm).expect("confirmed");
+            world.wait();
             world.check_all_have(&files);
+            world.delete(1, "own");
+            world.wait();
+            assert!(!world.files(0).contains_key("own"), "the hold has ended");
         });
     }
 }
