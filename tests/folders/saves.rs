@@ -76,12 +76,12 @@ fn the_tags_of_a_file_survive_an_edit_on_another_device_and_do_not_travel() {
 #[test]
 #[ignore = "full: slow"]
 #[cfg(target_os = "linux")]
-fn a_rewritten_file_waits_for_its_program_but_a_log_and_a_disk_image_do_not() {
+fn a_rewritten_file_waits_for_its_program_but_a_log_a_disk_image_and_an_open_document_do_not() {
     use std::io::Write;
     use std::os::unix::fs::FileExt;
 
     let [desk, nas] = sharing(["desk", "nas"]);
-    for name in ["shorter", "longer", "empty", "log", "rotated", "image"] {
+    for name in ["shorter", "longer", "empty", "log", "rotated", "image", "document"] {
         desk.write(name, "old text");
     }
     sync(&[&desk, &nas]);
@@ -97,6 +97,10 @@ fn a_rewritten_file_waits_for_its_program_but_a_log_and_a_disk_image_do_not() {
     rotated.set_len(0).and_then(|()| rotated.write_all(b"line")).expect("written");
     let image = File::options().read(true).write(true).open(desk.path("image")).expect("there");
     image.write_all_at(b"new blocks", 0).expect("written");
+    let mut document =
+        File::options().read(true).write(true).open(desk.path("document")).expect("there");
+    document.set_len(0).and_then(|()| document.write_all(b"saved")).expect("written");
+    nas.until_has("document", "saved");
     for (name, text) in [("log", "old text and more"), ("rotated", "line"), ("image", "new blocks")]
     {
         nas.until_has(name, text);

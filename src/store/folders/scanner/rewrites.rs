@@ -1,8 +1,8 @@
 //! Recognizes a file that a program has emptied and is still filling, as a dump does. What it has so
 //! far is no version of the file, however long the program pauses.
 //!
-//! A log or a disk image also stays open, but is usable at any moment. A log keeps its beginning or
-//! is opened for appending. An image does not shrink, and its program also reads it.
+//! Other files also stay open, but are usable as they are. A log keeps its beginning, or is opened for
+//! appending. A disk image, or a document that was just saved, is also open for reading.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -54,13 +54,12 @@ fn is_rewritten(root: &Path, path: &str, file: &File, known: Content) -> io::Res
     {
         return Ok(false);
     }
-    let has_shrunk = bytes < known.bytes;
     let has_new_beginning =
-        || io::Result::Ok(has_shrunk || hash::content(file, known.bytes)?.0 != known);
+        || io::Result::Ok(bytes < known.bytes || hash::content(file, known.bytes)?.0 != known);
     let has_rewriter = || {
         let path = paths::below(Path::new(""), path);
         let mut open = processes::open_files(root).into_iter();
-        open.any(|one| one.path == path && one.writes && !one.appends && (has_shrunk || !one.reads))
+        open.any(|one| one.path == path && one.writes && !one.appends && (bytes == 0 || !one.reads))
     };
     Ok(if known.bytes < HASHED_FIRST_BELOW {
         has_new_beginning()? && has_rewriter()
