@@ -12,15 +12,16 @@ use kith_net::interfaces::is_public;
 use kith_os::net::hints;
 use kith_os::shell::expand_wildcards;
 use kith_os::signals::Signals;
-use kith_settings::{config_home, data_dir, process_environment};
+use kith_settings::load;
 use kith_store::unix_ms;
 use kith_text::{escape_to, size};
 use serde_json::json;
 
-use super::args::LinkArgs;
+use super::args::{Flags, LinkArgs};
 use super::error::{CliError, Exit};
 use super::invite::qr_code;
 use super::terminal_style::{TerminalStyle, print, print_line_aside};
+use crate::daemon::private_paths;
 use crate::link::address::lan_addresses;
 use crate::link::{Content, Ending, Event, Inbox, LinkServer, Shared};
 
@@ -32,10 +33,16 @@ const UPLOAD_BYTES_MAX: u64 = 10 << 30;
 const COLUMNS_MAX: usize = 4096;
 
 /// Runs `share --link`.
-pub fn share(paths: &[PathBuf], args: &LinkArgs, json: bool) -> Result<(), CliError> {
+pub fn share(
+    flags: &Flags,
+    paths: &[PathBuf],
+    args: &LinkArgs,
+    json: bool,
+) -> Result<(), CliError> {
     let mut files = Vec::new();
-    let environment = process_environment();
-    let own = Vec::from_iter(config_home(&environment).into_iter().chain(data_dir(&environment)));
+    let sources = flags.sources();
+    let loaded = load(&sources).map_err(|problems| CliError::settings(&problems))?;
+    let own = private_paths(&sources, &loaded, loaded.state_dir.as_deref());
     for path in &expand_wildcards(paths) {
         let shared = Shared::new(path, &own);
         files.push(

@@ -103,7 +103,9 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         Verb::Version => terminal_style::print(&args::command().render_version()),
         Verb::Man => manual::man(),
         Verb::Doctor(args) => doctor::doctor(flags, args, style),
-        Verb::Share { paths, follow, link } if link.link => link::share(paths, link, follow.json),
+        Verb::Share { paths, follow, link } if link.link => {
+            link::share(flags, paths, link, follow.json)
+        }
         Verb::Share { paths, follow, .. } => files::share(flags, paths, follow),
         Verb::Receive(args) if args.link.link => link::receive(args.out.as_deref(), &args.link),
         Verb::Receive(args) => receive::receive(flags, args, style),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -244,7 +244,7 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     let secret = random_secret()
         .map_err(|e| failed("cannot read random bytes from the operating system", &e, ""))?;
     let store = open_pieces(settings, state.as_deref())?;
-    let private = private_paths(&sources, &loaded, state.as_deref());
+    let private = private_paths(&sources, &loaded, state.as_deref().map(StateDir::path));
     store.keep_private(private.clone());
     let folders = open_folders(state.as_deref(), private)?;
     folders.identify(id);
@@ -376,12 +376,14 @@ fn open_pieces(settings: &Settings, state: Option<&StateDir>) -> Result<PieceSto
 
 /// What no folder may sync or overwrite, and no share may contain: the state, configuration and
 /// keys of this node, and of the user's other profiles.
-fn private_paths(sources: &Sources, loaded: &Loaded, state: Option<&StateDir>) -> Vec<PathBuf> {
+pub(crate) fn private_paths(
+    sources: &Sources,
+    loaded: &Loaded,
+    state: Option<&Path>,
+) -> Vec<PathBuf> {
     let network = &loaded.settings.network;
-    let own = [
-        state.map(|state| state.path().to_owned()),
-        sources.config_dir.as_ref().map(|dir| dir.join("network")),
-    ];
+    let own =
+        [state.map(Path::to_owned), sources.config_dir.as_ref().map(|dir| dir.join("network"))];
     let usual = [config_home(&sources.env), data_dir(&sources.env)];
     let files =
         [network.key.clone(), network.cert.clone()].into_iter().chain(loaded.files.iter().cloned());

@@ -110,6 +110,18 @@ fn a_link_offers_no_held_back_file_even_while_kith_is_stopped() {
 }
 
 #[test]
+fn a_link_offers_no_settings_that_are_kept_in_an_unusual_place() {
+    let home = tempfile::tempdir().expect("a directory");
+    fs::create_dir_all(home.path().join("project/mine/network")).expect("made");
+    fs::write(home.path().join("project/mine/network/default.toml"), "# hush").expect("written");
+    fs::write(home.path().join("project/readme"), "public").expect("written");
+    // The limit ends the command before it listens.
+    let args = ["-c", "project/mine", "share", "project", "--link", "--max-size", "1B"];
+    let done = crate::common::run(home.path(), &args);
+    assert!(done.stderr.contains("network: it belongs to kith"), "{done:?}");
+}
+
+#[test]
 #[ignore = "full: slow"]
 fn including_a_directory_sends_nothing_below_it_that_is_excluded_or_private() {
     let [desk, nas, _friend] = desk_with_secrets();
