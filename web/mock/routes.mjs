@@ -228,7 +228,7 @@ async function files(query) {
 
 function version(number) {
   const replaced = number ? Date.now() - 60_000 : null;
-  return { path: "chapter 1.tex", number, kind: "file", bytes: 2400, modified_ms: Date.now() - 600_000, by: "alice", replaced_ms: replaced, deleted: false, here: true, holders: [] };
+  return { path: "chapter 1.tex", number, id: String(number).padStart(16, "0"), kind: "file", bytes: 2400, modified_ms: Date.now() - 600_000, by: "alice", replaced_ms: replaced, deleted: false, here: true, holders: [] };
 }
 
 function leftovers(world, folder) {
