@@ -6,6 +6,7 @@ use std::io;
 use std::mem::take;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -14,6 +15,11 @@ use crate::sys::fs::watch::Backend;
 
 /// Maximum number of changed paths that are noted. If more have changed, all folders are scanned instead.
 const PATHS_MAX: usize = 65_536;
+/// Maximum number of renames that are remembered.
+#[cfg(target_os = "linux")]
+const RENAMES_MAX: usize = 4_096;
+/// How long a rename is remembered.
+const RENAMES_KEPT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Change {
@@ -37,9 +43,21 @@ pub struct Notices {
 pub(crate) struct Inbox {
     notices: Mutex<Notices>,
     changed: Notify,
+    /// The old paths of renamed files, by their new ones.
+    renames: Mutex<BTreeMap<PathBuf, (PathBuf, Instant)>>,
 }
 
 impl Inbox {
+    /// Notes where a file has come from. That must precede the notice of its new path.
+    #[cfg(target_os = "linux")]
+    pub(crate) fn note_rename(&self, from: PathBuf, to: PathBuf) {
+        let mut renames = self.renames.lock();
+        if renames.len() >= RENAMES_MAX {
+            renames.clear();
+        }
+        renames.insert(to, (from, Instant::now()));
+    }
+
     pub(crate) fn note(&self, path: PathBuf, update: impl FnOnce(&mut Change)) {
         let mut notices = self.notices.lock();
         update(notices.paths.entry(path).or_default());
@@ -84,6 +102,12 @@ impl Watcher {
 
     pub fn take(&self) -> Notices {
         take(&mut self.inbox.notices.lock())
+    }
+
+    /// The path from which a file was just renamed. Only Linux tells, and each rename is told once.
+    pub fn take_origin(&self, path: &Path) -> Option<PathBuf> {
+        let (from, at) = self.inbox.renames.lock().remove(path)?;
+        (at.elapsed() < RENAMES_KEPT).then_some(from)
     }
 
     /// Whether [`Watcher::take`] has notices about a directory, or about anything below it.

@@ -57,9 +57,42 @@ fn the_backup_that_an_editor_leaves_of_an_ignored_file_stays_here() {
     let [desk, nas] = with_rules(".env\n");
     desk.write(".env", "hush");
     sync(&[&desk, &nas]);
-    desk.sh("cd notes; mv .env .env~; echo hush > .env");
+    desk.sh("cd notes; mv .env .env~; echo hush > .env; cp .env '#.env#'; sed -i.bak s/h/H/ .env");
+    desk.write("site/index.html~", "public");
+    sync(&[&desk, &nas]);
+    assert_eq!(names(&nas.files()), [".kithignore", "site/index.html", "site/index.html~"]);
+    assert_eq!(desk.status()["withheld"], json!([]));
+}
+
+#[test]
+#[ignore = "full: slow"]
+#[cfg(target_os = "linux")]
+fn a_file_that_is_replaced_and_at_once_renamed_twice_stays_here() {
+    let [desk, nas] = with_rules(".env\n");
+    desk.write(".env", "hush");
+    sync(&[&desk, &nas]);
+    desk.write_atomically(".env", "hush again");
+    for (from, to) in [(".env", "settings"), ("settings", "site/production")] {
+        fs::rename(desk.path(from), desk.path(to)).expect("renamed");
+    }
     sync(&[&desk, &nas]);
     assert_eq!(names(&nas.files()), [".kithignore", "site/index.html"]);
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_synced_file_that_comes_back_from_its_ignored_backup_is_synced_again() {
+    let [desk, nas] = with_rules("*.bak\n");
+    for (away, back) in [
+        ("sed -i.bak s/public/wrong/ site/index.html", "mv site/index.html.bak site/index.html"),
+        ("mv site site.bak", "mv site.bak site"),
+    ] {
+        for script in [away, back] {
+            desk.sh(&format!("cd notes; {script}"));
+            sync(&[&desk, &nas]);
+        }
+        assert_eq!(nas.read("site/index.html").as_deref(), Some("public"), "{back}");
+    }
 }
 
 #[test]

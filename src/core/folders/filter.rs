@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 pub use self::files::{RuleFiles, RuleVersions};
 use self::ignorer::Deciding;
 pub use self::ignorer::Ignorer;
-pub use self::litter::{is_cache, is_draft, locks_of};
+pub use self::litter::{backed_up_at, is_cache, is_draft, locks_of};
 pub use self::marks::{Mark, Marks};
 use self::patterns::Patterns;
 pub use self::selection::Selection;
@@ -392,6 +392,15 @@ impl Filter {
     pub fn singles_out(&self, path: &str, directory: bool) -> bool {
         self.selection.rule(path) == (path, PathState::Excluded)
             || self.rules.single_out(path, directory)
+            || !directory && self.is_backup_of_held(path)
+    }
+
+    /// Whether a file is an editor's copy of one that the user holds back.
+    fn is_backup_of_held(&self, path: &str) -> bool {
+        backed_up_at(path).is_some_and(|original| {
+            self.selection.rule(&original) == (&original, PathState::Excluded)
+                || self.is_ruled(&original, false)
+        })
     }
 
     /// Whether a rule of the user keeps this very path from being synced. Litter does not count.
@@ -435,10 +444,10 @@ impl Filter {
 
     fn matches(&self, path: &str, directory: bool, is_tracked: bool) -> bool {
         let is_litter = || {
-            self.ignoring.litter
-                && litter::is_litter(split(path).1, directory)
-                && !is_tracked
-                && !git::is_reference(path)
+            let is_named = self.ignoring.litter && litter::is_litter(split(path).1, directory);
+            !is_tracked
+                && (is_named && !git::is_reference(path)
+                    || !directory && self.is_backup_of_held(path))
         };
         // The conflict copy of a synced file is synced, whatever the rules say about its name.
         self.rules.verdict(path, directory, is_tracked).unwrap_or_else(is_litter)

@@ -47,6 +47,16 @@ fn system_git_clean_spares_the_history() {
 
 #[test]
 #[ignore = "system: needs git"]
+fn system_git_clean_spares_the_history_although_the_repository_is_not_synced() {
+    let [desk] = running(["desk"]);
+    git(&desk, "cd ..; git init -q; echo .git > .kithignore; git add -A; git commit -qm first");
+    desk.add(&[]);
+    desk.folder(&["rescan", "notes"]);
+    git(&desk, "cd ..; git clean -qxdf; test -f .kith/folder");
+}
+
+#[test]
+#[ignore = "system: needs git"]
 fn system_gitignore_covers_the_excludes_of_a_work_tree_and_their_removal_elsewhere_sends_nothing() {
     let [desk, lap] = super::repository("");
     git(&desk, "mkdir -p .git/info; echo '*.local' > .git/info/exclude; echo hush > a.local");

@@ -26,6 +26,15 @@ const EDITORS: [(&str, &str); 7] = [
 const DRAFTS: [&str; 8] =
     [".tmp", ".temp", ".part", ".partial", ".crdownload", ".download", ".opdownload", ".!qb"];
 
+/// The file of which an editor, `sed` or `patch` keeps a copy at this path.
+pub fn backed_up_at(path: &str) -> Option<String> {
+    let name = path.rfind('/').map_or(0, |slash| slash + 1);
+    let (directory, name) = path.split_at(name);
+    let original = ["~", ".bak", ".orig"].iter().find_map(|ending| name.strip_suffix(ending));
+    let original = original.or_else(|| name.strip_prefix('#')?.strip_suffix('#'));
+    original.filter(|name| !name.is_empty()).map(|name| format!("{directory}{name}"))
+}
+
 /// Whether a name says that its file is going to be renamed when it is complete.
 pub fn is_draft(name: &str) -> bool {
     let name = name.to_ascii_lowercase();

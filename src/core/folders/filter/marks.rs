@@ -133,6 +133,13 @@ impl Marks {
         }
     }
 
+    /// Forgets the marks of a path.
+    pub fn forget(&mut self, path: &str) {
+        for mark in self.by_path.remove(path).unwrap_or_default() {
+            self.by_mark.remove(&(mark, path.to_owned()));
+        }
+    }
+
     /// Forgets the marks of all other paths.
     pub fn retain(&mut self, keep: impl Fn(&str) -> bool) {
         self.by_path.retain(|path, marks| !marks.is_empty() && keep(path));

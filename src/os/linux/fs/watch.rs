@@ -6,7 +6,7 @@ use std::io;
 use std::mem::MaybeUninit;
 use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
@@ -24,6 +24,8 @@ const AFTER_RENAME: Duration = Duration::from_millis(1);
 
 #[derive(Debug, Default)]
 struct State {
+    /// The first half of the latest rename of a file, with the number that its second half repeats.
+    leaving: Option<(u32, PathBuf)>,
     /// Watched directories, by the number that the system has given to the watch.
     directories: BTreeMap<i32, Arc<Path>>,
     /// The reverse of `directories`.
@@ -135,7 +137,7 @@ impl Shared {
                     if state.ended {
                         return;
                     }
-                    state.note(event.wd(), event.events(), name, &self.inbox);
+                    state.note(event.wd(), (event.events(), event.cookie()), name, &self.inbox);
                     drop(state);
                     if event.events().contains(ReadFlags::MOVED_TO) && reader.is_buffer_empty() {
                         thread::sleep(AFTER_RENAME);
@@ -164,7 +166,13 @@ impl State {
         }
     }
 
-    fn note(&mut self, number: i32, events: ReadFlags, name: Option<&OsStr>, inbox: &Inbox) {
+    fn note(
+        &mut self,
+        number: i32,
+        (events, cookie): (ReadFlags, u32),
+        name: Option<&OsStr>,
+        inbox: &Inbox,
+    ) {
         if events.contains(ReadFlags::QUEUE_OVERFLOW) {
             inbox.lose();
         }
@@ -172,6 +180,13 @@ impl State {
         let path = name.map_or_else(|| directory.to_path_buf(), |name| directory.join(name));
         if events.contains(ReadFlags::IGNORED) {
             self.remove(number);
+        }
+        if events.contains(ReadFlags::MOVED_FROM) && !events.contains(ReadFlags::ISDIR) {
+            self.leaving = Some((cookie, path.clone()));
+        } else if events.contains(ReadFlags::MOVED_TO)
+            && let Some((_, from)) = self.leaving.take_if(|(first, _)| *first == cookie)
+        {
+            inbox.note_rename(from, path.clone());
         }
         inbox.note(path, |change| {
             change.closed |= events.contains(ReadFlags::CLOSE_WRITE);

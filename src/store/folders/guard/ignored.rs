@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
-use kith_folders::filter::{Filter, RuleTree, is_draft};
+use kith_folders::filter::{Filter, RuleTree, backed_up_at, is_draft};
 use kith_os::lease::{Lease, Tolerate, Use};
 use kith_os::{Meta, unless_gone};
 use kith_pieces::names::portable;
@@ -100,7 +100,11 @@ impl Site {
             return Ok(());
         }
         if filter.is_ruled(from, meta.is_dir()) {
-            found.push(to.to_owned());
+            // A backup that takes the place of its synced original is no news to the members.
+            let is_restored = backed_up_at(from).is_some_and(|original| original == to)
+                && self.has_synced(to, |_| true)?;
+            let is_ignored = renamed.is_none() && filter.rules_out(to, meta.is_dir());
+            found.extend((!is_restored && !is_ignored).then(|| to.to_owned()));
         } else if meta.is_dir() && !filter.rules.is_alike_below(from, to) {
             let own = renamed.is_none().then(|| filter.rules.renamed(from, to));
             let names = descend(self.open_root()?, to, None).and_then(|dir| dir.list());

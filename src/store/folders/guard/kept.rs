@@ -1,6 +1,7 @@
 //! Keeps withheld and excluded files private when they, or directories above them, are renamed.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use kith_folders::filter::{Mark, split_rules_path};
@@ -13,6 +14,7 @@ use super::super::site::Site;
 use super::Guard;
 use super::ignored::is_watched;
 use super::marking::entry_mark;
+use crate::paths;
 use crate::pieces::place::split;
 
 pub(super) const WITHHELD_MAX: usize = 1 << 16;
@@ -132,16 +134,40 @@ impl Site {
             guard.privacy.marks.remove(&old, known);
         }
         guard.are_marks_unsaved = true;
-        let uncovered = self.uncovered(&guard.conditions.filter, &old, path);
-        if !uncovered.is_empty() || self.keeps_within(guard, &old) {
-            guard.privacy_changed();
-            guard.privacy.files.follow_rename(&old, path);
-            self.include_moved(guard, &old, path);
-            self.withhold_moved(guard, (&old, path), uncovered);
-        }
+        self.follow_rename(guard, &old, path);
         if known.is_entry() {
             guard.privacy.marks.insert(path, known);
             self.mark(guard, path);
+        }
+    }
+
+    /// Follows the renames that the system has reported. They also cover a file that was replaced just
+    /// before, so that it has no marks of its own yet.
+    pub fn observe_renames(&self, path: &str) -> Option<Arc<ScanConditions>> {
+        let origin = |path: &PathBuf| self.shared.watcher.take_origin(path);
+        let names = std::iter::successors(origin(&self.path(path)), origin);
+        let names = Vec::from_iter(
+            names.filter_map(|name| paths::shared(name.strip_prefix(&self.root).ok()?).ok()),
+        );
+        let guard = &mut *self.guard.lock();
+        let old =
+            names.iter().find(|old| *old != path && !guard.privacy.marks.of(old).is_empty())?;
+        self.follow_rename(guard, old, path);
+        if matches!(self.stat(old), Ok(None)) {
+            guard.privacy.marks.forget(old);
+            guard.are_marks_unsaved = true;
+        }
+        self.update_conditions(guard);
+        Some(guard.conditions())
+    }
+
+    fn follow_rename(&self, guard: &mut Guard, from: &str, to: &str) {
+        let uncovered = self.uncovered(&guard.conditions.filter, from, to);
+        if !uncovered.is_empty() || self.keeps_within(guard, from) {
+            guard.privacy_changed();
+            guard.privacy.files.follow_rename(from, to);
+            self.include_moved(guard, from, to);
+            self.withhold_moved(guard, (from, to), uncovered);
         }
     }
 

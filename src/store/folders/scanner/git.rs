@@ -48,16 +48,7 @@ impl Scanner<'_> {
                     .unwrap_or_else(|error| self.leave_alone(&file.sibling("refs"), &error));
             }
             Class::Config => self.observe_format(file, path),
-            _ if path == GIT_EXCLUDE_FILE => {
-                let _applying = site.applying.lock();
-                if let Err(error) = git::excludes::shield_own_directory(site) {
-                    log::debug!(
-                        "git clean may remove the history of {}: {error}",
-                        site.folder.name
-                    );
-                }
-                Ok(())
-            }
+            _ if path == GIT_EXCLUDE_FILE => return self.shield_history(),
             _ if original_of(path).is_some_and(|original| is_index(&original)) => {
                 self.clear_needless_copy(path)
             }
@@ -65,6 +56,14 @@ impl Scanner<'_> {
         };
         if let Err(error) = unless_gone(observed) {
             self.leave_alone(path, &error);
+        }
+    }
+
+    pub(super) fn shield_history(&self) {
+        let site = self.site();
+        let _applying = site.applying.lock();
+        if let Err(error) = git::excludes::shield_own_directory(site) {
+            log::debug!("git clean may remove the history of {}: {error}", site.folder.name);
         }
     }
 

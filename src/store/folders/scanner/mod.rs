@@ -18,7 +18,7 @@ use std::time::Duration;
 use kith_folders::entry::Kind;
 use kith_folders::event::Event;
 use kith_folders::filter::{GIT_EXCLUDE_FILE, GIT_RULES_FILE, RULES_FILE, split_rules_path};
-use kith_folders::git::is_index;
+use kith_folders::git::{GIT, is_index};
 use kith_folders::index::{FolderPath, Row, Stamp, above};
 use kith_folders::scan::{Found, ScanReport, ScanTarget, Scope, WatchReport};
 use kith_folders::sqlite::database_of;
@@ -211,6 +211,10 @@ impl<'a> Scanner<'a> {
         self.loaded = Ok(Some(String::new()));
         self.observe_known_rules("");
         self.walk(&self.root.top.clone());
+        // The walk does this if it enters the repository.
+        if self.root.conditions.filter.skips(GIT, true) {
+            self.shield_history();
+        }
         self.load_up_to(None);
         std::mem::replace(&mut self.loaded, Ok(None)).map_err(index_stop)?;
         self.survey_unnoticed(Duration::ZERO);

@@ -38,6 +38,9 @@ impl Scanner<'_> {
                 unless_gone(self.root.place(above).and_then(|place| place.dir.stat(&real(name))))?
         {
             self.observe_entry(path, &meta);
+            if let Some(conditions) = self.site().observe_renames(path) {
+                self.root.conditions = conditions;
+            }
         }
         Ok(())
     }
