@@ -54,18 +54,16 @@ fn is_rewritten(root: &Path, path: &str, file: &File, known: Content) -> io::Res
     {
         return Ok(false);
     }
-    let has_new_beginning =
-        || io::Result::Ok(bytes < known.bytes || hash::content(file, known.bytes)?.0 != known);
     let has_rewriter = || {
         let path = paths::below(Path::new(""), path);
         let mut open = processes::open_files(root).into_iter();
         open.any(|one| one.path == path && one.writes && !one.appends && (bytes == 0 || !one.reads))
     };
-    Ok(if known.bytes < HASHED_FIRST_BELOW {
-        has_new_beginning()? && has_rewriter()
-    } else {
-        has_rewriter() && has_new_beginning()?
-    })
+    if known.bytes >= HASHED_FIRST_BELOW && !has_rewriter() {
+        return Ok(false);
+    }
+    let has_new_beginning = bytes < known.bytes || hash::content(file, known.bytes)?.0 != known;
+    Ok(has_new_beginning && has_rewriter())
 }
 
 #[cfg(test)]
