@@ -116,7 +116,7 @@ impl PieceStore {
             () => ReadError::Disk { path: path(), source },
         };
         let stamp = loaded.stamps.get(extent.entry).ok_or_else(changed)?;
-        if place.stamp(entry).map_err(disk)? != *stamp {
+        if is_kiths(entry) || place.stamp(entry).map_err(disk)? != *stamp {
             return Err(changed());
         }
         let known = self.0.files.lock().get(file, extent.entry);
@@ -140,7 +140,14 @@ impl Item {
     pub(super) fn unchanged(&self, loaded: &Loaded) -> bool {
         let now = self.row.place().stamps(&loaded.manifest);
         now.is_ok_and(|now| now == loaded.stamps)
+            && !loaded.manifest.entries.iter().any(|entry| is_kiths(&entry.path))
     }
+}
+
+/// Whether an entry is in a folder's own directory. A stored list may name one, but hashing the
+/// directory again leaves it out.
+fn is_kiths(entry: &str) -> bool {
+    entry.split('/').any(kith_folders::filter::is_reserved)
 }
 
 /// Whether an error means that something else has the name of the file: a directory, a link, a pipe or a shorter file.
