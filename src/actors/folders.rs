@@ -353,6 +353,9 @@ impl Driver for FoldersDriver {
             Effect::Prune { folder, directories } => {
                 actor.enqueue(folder, ctx, |batch| batch.prune = directories)
             }
+            Effect::FollowGitignore { folder, applies } => {
+                actor.follow_gitignore(folder, applies, ctx)
+            }
             Effect::Select { folder, rules } => actor.follow_renames(folder, rules, ctx),
             Effect::Trust { folder, epoch } => {
                 actor.enqueue(folder, ctx, |batch| batch.trust = Some(epoch))

@@ -111,3 +111,27 @@ fn system_a_stick_takes_what_it_can_and_may_be_unplugged() {
         serde_json::from_str(&nodes[1].tell(&["folders", "--json"])).expect("JSON");
     assert_eq!(folders["folders"][0]["excluded"], serde_json::json!(["last"]));
 }
+
+#[test]
+#[ignore = "system: needs a mount"]
+fn system_free_and_purge_make_room_when_another_program_has_filled_the_disk_of_the_state() {
+    use super::machine::{share, stopped, sync};
+
+    let [mut nas, mut lap] = stopped(["nas", "lap"]);
+    let Some(disk) = Disk::in_memory(lap.home.path(), 64) else { return };
+    [&mut nas, &mut lap].into_iter().for_each(|machine| machine.start());
+    nas.fill("small", 300);
+    nas.write("videos/a", vec![1; 8 << 20]);
+    nas.write("old", vec![2; 12 << 20]);
+    share(&[&nas, &lap]);
+    nas.sh("rm notes/old");
+    sync(&[&nas, &lap]);
+    for command in [&["purge", "notes", "--yes"][..], &["free", "notes/videos"]] {
+        lap.folder(&["rescan", "notes"]);
+        lap.sh("! cat /dev/zero >>filler 2>/dev/null");
+        lap.folder(command);
+        assert!(disk.free_bytes() > 7 << 20, "{command:?}");
+    }
+    assert!(nas.path("videos/a").exists() && !lap.path("videos/a").exists());
+    lap.stop();
+}

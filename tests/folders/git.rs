@@ -1,7 +1,9 @@
 //! Git repositories.
 
 mod background;
+mod layouts;
 mod own_files;
+mod private;
 mod tracked;
 mod unmergeable;
 
@@ -36,7 +38,7 @@ fn repository(setup: &str) -> [Machine; 2] {
     let [desk, lap] = running(["desk", "lap"]);
     git(&desk, &format!("git init -qb main --template= {setup}; save first"));
     desk.add(&["--gitignore"]);
-    lap.join(&desk, &["--gitignore"]);
+    lap.join(&desk, &[]);
     sync(&[&desk, &lap]);
     [desk, lap]
 }

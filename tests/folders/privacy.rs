@@ -360,3 +360,27 @@ fn system_a_folder_goes_on_after_a_cleaner_has_removed_its_own_directory() {
     desk.until_held("restored");
     assert_eq!(names(&nas.files()), ["docs/0", "docs/1", "new"]);
 }
+
+#[test]
+#[ignore = "full: slow"]
+fn gits_rules_hold_on_every_device_and_their_end_elsewhere_sends_nothing() {
+    let [desk, lap, nas] = running(["desk", "lap", "nas"]);
+    desk.write(".gitignore", ".env\n");
+    desk.write(".env", "the desk's token");
+    desk.add(&["--gitignore"]);
+    lap.write("app/.env", "the laptop's token");
+    lap.write("app/main.c", "code");
+    lap.join(&desk, &[]);
+    nas.join(&lap, &[]);
+    sync(&[&lap, &desk, &nas]);
+    assert_eq!(names(&nas.files()), [".gitignore", "app/main.c"]);
+    assert_eq!(nas.status()["gitignore"], true);
+
+    nas.folder(&["set", "notes", "--gitignore", "false"]);
+    for machine in [&desk, &lap] {
+        machine.until("it is kept private", |status| mentions(&status["withheld"], ".env"));
+        assert_eq!(machine.status()["gitignore"], false);
+    }
+    sync(&[&lap, &desk, &nas]);
+    assert_eq!(names(&nas.files()), [".gitignore", "app/main.c"]);
+}

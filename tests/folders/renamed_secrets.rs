@@ -135,3 +135,24 @@ fn the_marks_of_deleted_build_output_are_dropped_and_the_others_stay() {
     sync(&[&desk, &nas]);
     assert_eq!(nas.read("kept"), None);
 }
+
+#[test]
+#[ignore = "full: slow"]
+fn a_file_that_is_taken_out_of_an_ignored_or_excluded_directory_stays_private() {
+    let [desk, lap] = running(["desk", "lap"]);
+    desk.write(".kithignore", "keys/\n");
+    for path in ["keys/ssh/id", "keys/other", "build/app"] {
+        desk.write(path, path);
+    }
+    desk.sh("echo build/ >>notes/.kithignore; mkdir notes/diary");
+    share(&[&desk, &lap]);
+    desk.folder(&["exclude", "notes/diary"]);
+    desk.write("diary/monday", "dear diary");
+    desk.folder(&["rescan", "notes"]);
+    desk.sh("cd notes; mv keys/ssh/id diary/monday build/app .; mv keys old-keys");
+    sync(&[&desk, &lap]);
+    assert_eq!(desk.status()["withheld"], serde_json::json!(["id", "monday", "old-keys"]));
+    assert_eq!(names(&lap.files()), [".kithignore", "app"]);
+    desk.folder(&["include", "notes/old-keys"]);
+    lap.until_has("old-keys/other", "keys/other");
+}

@@ -81,7 +81,7 @@ fn a_rewritten_file_waits_for_its_program_but_a_log_a_disk_image_and_an_open_doc
     use std::os::unix::fs::FileExt;
 
     let [desk, nas] = sharing(["desk", "nas"]);
-    for name in ["shorter", "longer", "empty", "log", "rotated", "image", "document"] {
+    for name in ["shorter", "longer", "empty", "log", "rotated", "image", "document", "update"] {
         desk.write(name, "old text");
     }
     sync(&[&desk, &nas]);
@@ -97,6 +97,10 @@ fn a_rewritten_file_waits_for_its_program_but_a_log_a_disk_image_and_an_open_doc
     rotated.set_len(0).and_then(|()| rotated.write_all(b"line")).expect("written");
     let image = File::options().read(true).write(true).open(desk.path("image")).expect("there");
     image.write_all_at(b"new blocks", 0).expect("written");
+    let mut update =
+        File::options().read(true).write(true).open(desk.path("update")).expect("there");
+    update.set_len(0).and_then(|()| update.write_all(b"new")).expect("written");
+    desk.write(".~lock.document#", "user");
     let mut document =
         File::options().read(true).write(true).open(desk.path("document")).expect("there");
     document.set_len(0).and_then(|()| document.write_all(b"saved")).expect("written");
@@ -105,15 +109,16 @@ fn a_rewritten_file_waits_for_its_program_but_a_log_a_disk_image_and_an_open_doc
     {
         nas.until_has(name, text);
     }
-    desk.until("the others are busy", |status| list(&status["busy"]).len() == 3);
-    for name in ["shorter", "longer", "empty"] {
+    desk.until("the others are busy", |status| list(&status["busy"]).len() == 4);
+    for name in ["shorter", "longer", "empty", "update"] {
         assert_eq!(nas.read(name).as_deref(), Some("old text"), "{name}");
     }
 
-    for mut file in dumps {
+    for mut file in dumps.into_iter().chain([update]) {
         file.write_all(b" whole").expect("written");
     }
     nas.until_has("shorter", "new whole");
+    nas.until_has("update", "new whole");
     nas.until_has("longer", "new text that is whole");
     nas.until_has("empty", " whole");
 }
@@ -150,4 +155,46 @@ fn litter_in_a_directory_that_another_device_deletes_goes_to_the_history() {
     desk.sh("rm -r notes/album");
     crate::common::wait_until("the directory is gone", || !nas.path("album").exists());
     assert_eq!(texts(&files_in(&nas.path(".kith/trash"))), ["my settings", "my tags", "photo"]);
+}
+
+#[test]
+#[ignore = "system: needs a time namespace"]
+#[cfg(target_os = "linux")]
+fn system_a_file_that_is_empty_after_a_reboot_is_held_although_kith_has_not_seen_its_save() {
+    let [desk, mut lap] = sharing(["desk", "lap"]);
+    lap.write("thesis", "a text");
+    sync(&[&lap, &desk]);
+    lap.crash();
+    lap.sh("sleep 0.1; : >notes/thesis; sleep 2");
+    let uptime = lap.sh("cut -d. -f1 /proc/uptime");
+    let offset: &str = format!("--boottime=-{}", uptime.trim()).leak();
+    if !std::process::Command::new("unshare")
+        .args(["--time", offset, "true"])
+        .status()
+        .is_ok_and(|it| it.success())
+    {
+        return crate::common::skipped("cannot make a time namespace");
+    }
+    lap.within = vec!["unshare", "--time", offset];
+    lap.start();
+    lap.until_held("damaged");
+    assert_eq!(desk.read("thesis").as_deref(), Some("a text"));
+    lap.folder(&["revert", "notes"]);
+    lap.until_has("thesis", "a text");
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn an_edit_stays_and_is_reported_if_its_path_is_too_long_for_a_conflict_copy() {
+    let [desk, mut lap] = sharing(["desk", "lap"]);
+    let path = format!("{}note.txt", format!("{}/", "d".repeat(200)).repeat(5));
+    lap.stop();
+    lap.write(&path, "the earlier edit");
+    desk.sh("sleep 0.1");
+    desk.write(&path, "the later edit");
+    lap.start();
+    lap.until("it says so", |status| mentions(status, "would be too long"));
+    fs::rename(lap.path(&path), lap.path("note.txt")).expect("renamed");
+    desk.until_has("note.txt", "the earlier edit");
+    lap.until_has(&path, "the later edit");
 }

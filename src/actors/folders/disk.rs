@@ -210,6 +210,22 @@ impl Folders {
         });
     }
 
+    pub(super) fn follow_gitignore(
+        &mut self,
+        folder: FolderId,
+        applies: bool,
+        ctx: &mut Context<Self>,
+    ) {
+        let call = move |store: &FolderStore| store.follow_gitignore(&folder, applies);
+        self.ports.writer.lane(folder.0).run(ctx, call, move |actor, changed, ctx| match changed {
+            Ok(conditions) => actor.handle_event(Event::Conditions { folder, conditions }, ctx),
+            Err(error) => log::warn!(
+                "{} sends nothing until it can save that git's rules have changed: {error}",
+                actor.name_of(folder)
+            ),
+        });
+    }
+
     pub(super) fn review(&mut self, folder: FolderId, removed: Removed, ctx: &mut Context<Self>) {
         let call = move |store: &FolderStore| (store.review(&folder, &removed), removed);
         self.ports.looks.lane(folder.0).run(ctx, call, move |actor, (accepted, removed), ctx| {

@@ -188,7 +188,7 @@ async fn read(context: &ApiContext, path: &str, what: &str) -> Result<Conflict, 
     let copy =
         conflict.copy_path.strip_prefix(&conflict.root).ok().and_then(|path| shared(path).ok());
     let branch = copy.filter(|copy| {
-        GitFile::of(copy).is_some_and(|file| file.branch().is_some() || file.is_stash())
+        GitFile::presumed(copy).is_some_and(|file| file.branch().is_some() || file.is_stash())
     });
     match branch.and_then(|branch| diverged(&branch)) {
         Some(notice) => Err(refusal(what, &notice.text, &notice.remedy())),

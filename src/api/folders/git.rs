@@ -18,13 +18,12 @@ const SAVE_STASHES: &str = "git stash list may lack the stashes of one device. O
     rm -f \"$log\".conflict-*; for ref in $refs; do git update-ref -d $ref; done)";
 
 /// The advice about withheld paths in a folder that follows git's rules.
-pub(super) const WITHHELD_IN_GIT: &str = "if git tracks such a path, git stash and git commit -a \
-    put your file into the synced repository. To get the shared file instead, move yours out of \
-    the folder before you include the path";
+pub(super) const WITHHELD_IN_GIT: &str = "if git tracks such a path, you can get the shared file \
+    instead: move yours out of the folder before you include the path";
 
 /// The notice about the conflict copy of a reference or an index.
 pub(super) fn diverged(copy: &str) -> Option<FolderNotice> {
-    let file = GitFile::of(copy)?;
+    let file = GitFile::presumed(copy)?;
     let name = file.branch().unwrap_or(file.name);
     let original = winner_of(name)?;
     let advice = if file.branch().is_some() && file.is_in_bare() {
@@ -43,10 +42,9 @@ pub(super) fn diverged(copy: &str) -> Option<FolderNotice> {
     } else {
         "run git reset, or the next commit may undo another one; then delete that file"
     };
-    let text = format!(
-        "two devices have changed {original} in {}; one side is now {name}",
-        file.repository
-    );
+    let repository = if file.repository.is_empty() { "the folder" } else { file.repository };
+    let text =
+        format!("two devices have changed {original} in {repository}; one side is now {name}");
     Some(notice(text, advice.into()))
 }
 
@@ -64,7 +62,7 @@ fn merge(original: &str, other: &str) -> String {
 
 /// The notice about a reference whose repository is not at its path any more.
 pub(super) fn stranded(path: &str) -> Option<FolderNotice> {
-    let file = GitFile::of(path)?;
+    let file = GitFile::presumed(path)?;
     let change = match file.class {
         Class::TableList => "was changed".to_owned(),
         _ => format!("got a commit on {}", file.branch().unwrap_or(file.name)),

@@ -238,7 +238,7 @@ pub struct FolderOptions {
     /// Size cap of the history, such as 5GiB; 0 selects the default, a tenth of the disk
     #[arg(long, value_name = "SIZE", value_parser = size_or_zero)]
     pub history_max: Option<u64>,
-    /// Whether .gitignore files apply on this device, too
+    /// Whether .gitignore files apply too, on all devices
     #[arg(long, value_name = "BOOL")]
     pub gitignore: Option<bool>,
     /// Whether to ignore .DS_Store, Thumbs.db, the lock files of editors and similar files
@@ -261,7 +261,7 @@ pub struct FolderMode {
     /// Hold mass deletions and rewrites until they are confirmed
     #[arg(long)]
     pub confirm_deletes: bool,
-    /// Also ignore what .gitignore files name, on this device only
+    /// Also ignore what .gitignore files name, on all devices
     #[arg(long)]
     pub gitignore: bool,
     /// Download nothing until it is included; files that are saved here are synced
@@ -359,7 +359,7 @@ pub struct AcceptArgs {
     /// Do not publish changes made here
     #[arg(long)]
     pub receive_only: bool,
-    /// Also ignore what .gitignore files name, on this device only
+    /// Also ignore what .gitignore files name, on all devices
     #[arg(long)]
     pub gitignore: bool,
     /// Download nothing until it is included; files that are saved here are synced

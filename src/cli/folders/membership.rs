@@ -41,9 +41,7 @@ pub fn add(client: &Client, dir: &Path, mode: FolderMode) -> Result<(), CliError
     }
     let name = whole(client, &ask.path).map_or_else(|_| ask.path.clone(), |folder| folder.name);
     let next = format!("{KITH} folder share {} --with WHO", folder_argument(&name, &ask.path));
-    let note = "each other device needs --gitignore too, or it sends its own ignored files\n";
-    let note = if ask.gitignore { note } else { "" };
-    print(&format!("added {}; share it with: {next}\n{note}", sentence(&name)))
+    print(&format!("added {}; share it with: {next}\n", sentence(&name)))
 }
 
 pub fn join(

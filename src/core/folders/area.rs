@@ -1,7 +1,7 @@
 //! Tells a person's files from those that a tool manages, by their paths.
 
 use super::git::{GIT, is_own_directory, is_repository};
-use super::index::above;
+use super::index::{above, join};
 
 /// Directories that tools fill and empty, wherever they are.
 const GENERATED: [&str; 14] = [
@@ -47,6 +47,8 @@ pub(super) enum Area {
     Generated,
     /// The files that git checks out.
     WorkTree(String),
+    /// The same in a linked work tree, whose path does not tell its repository.
+    LinkedWorkTree,
     /// Git's own files.
     Git(String),
 }
@@ -70,13 +72,20 @@ impl Area {
             if is_output || GENERATED.contains(&name) {
                 return Area::Generated;
             }
-            let git = if path.is_empty() { GIT.to_owned() } else { format!("{path}/{GIT}") };
+            let git = join(path, GIT);
             if is_repository(&git, &exists) {
                 area = Area::WorkTree(git);
+            } else if area == Area::Personal && exists(&git) {
+                area = Area::LinkedWorkTree;
             }
         }
         area
     }
+}
+
+/// Whether a tool probably fills a directory of this name.
+pub fn may_be_generated(name: &str) -> bool {
+    GENERATED.contains(&name) || OUTPUTS.contains(&name)
 }
 
 /// Whether a compiler has written a file, wherever it is.
@@ -102,5 +111,10 @@ mod tests {
         assert_eq!(of("app/lib"), Area::WorkTree("app/lib/.git".into()));
         assert_eq!(of("app/.git/objects/ab"), Area::Git("app/.git".into()));
         assert_eq!(Area::of("", |path| path == ".git/HEAD"), Area::WorkTree(".git".into()));
+        assert_eq!(Area::of("fix/src", |path| path == "fix/.git"), Area::LinkedWorkTree);
+        assert_eq!(
+            Area::of("refs", |path| matches!(path, "HEAD" | "config")),
+            Area::Git("".into())
+        );
     }
 }

@@ -527,6 +527,7 @@ impl Burst {
                 Area::Personal => false,
                 Area::Generated => true,
                 Area::WorkTree(git) => self.git_signs.get(git) == Some(&GitSign::Moved),
+                Area::LinkedWorkTree => self.git_signs.values().any(|it| *it == GitSign::Moved),
                 Area::Git(git) => self.git_signs.get(git) != Some(&GitSign::Harmed),
             };
             if !is_explained {

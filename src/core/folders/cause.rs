@@ -66,7 +66,7 @@ pub enum Cause {
     #[error("a non-empty directory is in its place")]
     AtDirectory,
     #[error(
-        "two devices have changed this git repository, and its format cannot be merged; on the \
+        "two devices have changed this git repository or work tree, which cannot be merged; on the \
          device whose branches give way, copy the repository out of the folder and delete this \
          file; then merge from the copy (docs/applications.md)"
     )]

@@ -470,6 +470,11 @@ pub enum Effect {
         /// The [`ScanConditions::epoch`] that the core knows.
         epoch: u64,
     },
+    /// Follow a member's choice whether git's rules apply. `Conditions` follows.
+    FollowGitignore {
+        folder: FolderId,
+        applies: bool,
+    },
     /// Give renamed paths their rules, in this order. `Conditions` follows.
     Select {
         folder: FolderId,

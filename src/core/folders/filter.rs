@@ -22,8 +22,9 @@ pub use self::litter::{backed_up_at, is_cache, is_draft, locks_of};
 pub use self::marks::{Mark, Marks};
 use self::patterns::Patterns;
 pub use self::selection::Selection;
+pub use super::area::may_be_generated;
 use super::conflict::original_of;
-use super::git;
+use super::git::{self, GitDirs};
 use super::index::{Index, above, is_within};
 
 /// The directory in each folder where kith keeps its own files. A directory of this name is never synced, at any depth.
@@ -241,7 +242,7 @@ impl RuleTree {
     }
 
     /// Whether the rule files above two directories are sure to say the same about all below them.
-    pub fn is_alike_below(&self, one: &str, other: &str) -> bool {
+    fn is_alike_below(&self, one: &str, other: &str) -> bool {
         let is_neutral = |directory: &str, other: &str| {
             above(directory).chain([""]).all(|base| {
                 let relative = real_path(directory[base.len()..].trim_start_matches('/'));
@@ -250,9 +251,7 @@ impl RuleTree {
                 })
             })
         };
-        git::may_hold_own(one) == git::may_hold_own(other)
-            && is_neutral(one, other)
-            && is_neutral(other, one)
+        is_neutral(one, other) && is_neutral(other, one)
     }
 
     /// Whether the rules ignore the path itself; none if they leave that open. The nearest file with a matching pattern
@@ -275,7 +274,7 @@ impl RuleTree {
     ) -> Option<Option<Deciding<'a>>> {
         // Git applies no rule to its own files, or to tracked ones.
         let applies = |(name, layer): &(&str, &Layer)| {
-            !layer.is_empty() && (*name == RULES_FILE || !is_tracked && !git::is_own(path))
+            !layer.is_empty() && (*name == RULES_FILE || !is_tracked && !git::is_in_git(path))
         };
         for (name, layer) in RULE_FILES.into_iter().zip(&self.layers).filter(applies) {
             for base in above(path).chain([""]) {
@@ -347,6 +346,23 @@ pub struct Filter {
     pub private: BTreeSet<String>,
     /// The files that are synced only because git tracks them.
     pub tracked: BTreeSet<String>,
+    /// Which paths are git's own.
+    pub git: GitDirs,
+}
+
+/// Why git's rules do not apply to a path, or to the directories on the way to it.
+#[derive(Clone, Copy)]
+struct Exemption<'a> {
+    is_tracked: bool,
+    /// The bare repository whose own file it is.
+    owner: Option<&'a str>,
+}
+
+impl Exemption<'_> {
+    /// Whether it covers the path itself or one of those directories.
+    fn covers(self, level: &str) -> bool {
+        self.is_tracked || self.owner.is_some_and(|repository| level.len() > repository.len())
+    }
 }
 
 impl Filter {
@@ -406,7 +422,7 @@ impl Filter {
     /// Whether a rule of the user keeps this very path from being synced. Litter does not count.
     pub fn is_ruled(&self, path: &str, directory: bool) -> bool {
         self.rules.single_out(path, directory)
-            && self.matches(path, directory, self.is_tracked(path, directory))
+            && self.matches(path, directory, self.exemption(path, directory))
     }
 
     /// Whether a file must be in [`Filter::tracked`] to be synced, and is synced then.
@@ -433,24 +449,30 @@ impl Filter {
             }
     }
 
+    fn exemption<'a>(&self, path: &'a str, directory: bool) -> Exemption<'a> {
+        let owner = self.git.bare_owner(path, directory);
+        Exemption { is_tracked: self.is_tracked(path, directory), owner }
+    }
+
     fn rules_out_as(&self, path: &str, directory: bool, is_tracked: bool) -> bool {
+        let exemption = Exemption { is_tracked, owner: self.git.bare_owner(path, directory) };
         self.is_private(path)
-            || git::is_local(path)
+            || self.git.is_local(path)
             || !path.is_empty()
                 && any_level(path, directory, |path, directory| {
-                    self.matches(path, directory, is_tracked)
+                    self.matches(path, directory, exemption)
                 })
     }
 
-    fn matches(&self, path: &str, directory: bool, is_tracked: bool) -> bool {
+    fn matches(&self, path: &str, directory: bool, exemption: Exemption) -> bool {
         let is_litter = || {
             let is_named = self.ignoring.litter && litter::is_litter(split(path).1, directory);
-            !is_tracked
-                && (is_named && !git::is_reference(path)
+            !exemption.is_tracked
+                && (is_named && !self.git.is_reference(path)
                     || !directory && self.is_backup_of_held(path))
         };
         // The conflict copy of a synced file is synced, whatever the rules say about its name.
-        self.rules.verdict(path, directory, is_tracked).unwrap_or_else(is_litter)
+        self.rules.verdict(path, directory, exemption.covers(path)).unwrap_or_else(is_litter)
             && (directory
                 || original_of(path).is_none_or(|original| self.ignores(&original, false)))
     }
@@ -465,8 +487,10 @@ impl Filter {
 
     /// Whether a file is a lock or litter.
     pub fn is_litter(&self, path: &str) -> bool {
-        self.ignoring.litter && litter::is_litter(split(path).1, false) && !git::is_reference(path)
-            || git::is_temporary(path)
+        self.ignoring.litter
+            && litter::is_litter(split(path).1, false)
+            && !self.git.is_reference(path)
+            || self.git.is_temporary(path)
     }
 
     /// Whether a file is sure to be left out below both of two directories, or below neither.
@@ -477,7 +501,13 @@ impl Filter {
                 || self.is_tracked(directory, true)
                 || self.selection.rules_below(directory).next().is_some()
         };
-        !has_exceptions(one) && !has_exceptions(other) && self.rules.is_alike_below(one, other)
+        !has_exceptions(one) && !has_exceptions(other) && self.has_same_rules_below(one, other)
+    }
+
+    /// Whether the rules are sure to say the same about all below two directories.
+    pub fn has_same_rules_below(&self, one: &str, other: &str) -> bool {
+        self.git.may_hold_own(one) == self.git.may_hold_own(other)
+            && self.rules.is_alike_below(one, other)
     }
 
     /// Whether the user leaves anything out.
@@ -642,15 +672,23 @@ mod tests {
         ] {
             filter.rules.insert(path, vec![Rules::parse(text.as_bytes()).expect("readable")]);
         }
-        for path in
-            ["a.idx", "app/d/a.local", "app/top", "app.git/main/a.idx", "app/.git/Thumbs.db"]
-        {
+        filter.git.unnamed.insert("store".into());
+        for path in [
+            "a.idx",
+            "app/d/a.local",
+            "app/top",
+            "app.git/main/a.idx",
+            "app.git/logs/app.log",
+            "logs/app.git/HEAD",
+            "app/.git/Thumbs.db",
+        ] {
             assert!(filter.ignores(path, false), "{path}");
         }
         for path in [
             "app.git/objects/pack/pack-1.idx",
             "app.git/refs/tags/v1",
             "app.git/logs/HEAD",
+            "store/refs/tags/v1",
             "app/.git/refs/heads/Thumbs.db",
             "app/keep.local",
             "a.local",

@@ -26,7 +26,7 @@ use super::layout::Part;
 use super::removal::Accepted;
 use super::replica::inheritance::Inheritance;
 use super::sharing::{FolderSize, Offer, OfferReply};
-use super::state::{DISMISSALS_MAX, Dismissal};
+use super::state::{DISMISSALS_MAX, Dismissal, GitignoreChoice};
 
 /// Maximum number of entries in one message.
 pub const ENTRIES_MAX: usize = 1_024;
@@ -157,6 +157,8 @@ pub enum FolderFrame {
     Reply { number: u64, reply: Box<Reply> },
     /// The size of a folder that the sender has offered.
     OfferSize { folder: FolderId, size: FolderSize },
+    /// Whether git's rules apply in the folder. It goes ahead of the sender's entries.
+    Gitignore { folder: FolderId, choice: GitignoreChoice },
 }
 
 impl FolderFrame {
@@ -174,6 +176,7 @@ impl FolderFrame {
             | FolderFrame::History { folder, .. }
             | FolderFrame::Accepted { folder, .. }
             | FolderFrame::Dismissed { folder, .. }
+            | FolderFrame::Gitignore { folder, .. }
             | FolderFrame::Synced { folder, .. } => Some(*folder),
             // A request always gets an answer.
             FolderFrame::Ask { .. }

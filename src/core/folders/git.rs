@@ -1,7 +1,9 @@
 //! Classifies git's own files, after gitrepository-layout(5). No other module knows their names.
 
 pub mod config;
+mod dirs;
 pub mod index;
+pub mod local;
 pub(super) mod order;
 pub mod pack;
 pub mod references;
@@ -10,7 +12,9 @@ mod tests;
 
 use gix_ignore::glob::wildmatch;
 
+pub use self::dirs::GitDirs;
 use super::conflict::is_conflict;
+use super::index::{above, join};
 
 /// The repository of a work tree, or the file that says where it is.
 pub const GIT: &str = ".git";
@@ -18,8 +22,16 @@ pub const GIT: &str = ".git";
 pub const PACKED_REFS: &str = "packed-refs";
 /// The file that names the current tables of the `reftable` format.
 pub(crate) const TABLE_LIST: &str = "reftable/tables.list";
+/// The file that names other directories in which git looks for objects.
+pub const ALTERNATES: &str = "objects/info/alternates";
+/// The file with the ignore rules that are never committed.
+pub const EXCLUDE: &str = "info/exclude";
+/// The file that lists the commits whose parents were not fetched.
+pub const SHALLOW: &str = "shallow";
+/// The file in the record of a linked work tree that keeps git from pruning it.
+pub const LOCKED: &str = "locked";
 /// The files that git writes when it has moved to another commit.
-pub(super) const HEADS: [&str; 2] = ["HEAD", "logs/HEAD"];
+pub(super) const HEADS: [&str; 3] = ["HEAD", "logs/HEAD", TABLE_LIST];
 /// The directories of a repository.
 const DIRECTORIES: [&str; 7] =
     ["objects", "refs", "logs", "info", "hooks", "reftable", "worktrees"];
@@ -47,8 +59,6 @@ pub enum Class {
     PackedReferences,
     /// It stays on its device, and git can do without it.
     Cache,
-    /// It stays on its device, whose paths it names.
-    WorkTree,
     /// It stays on its device, and exists only while a command runs.
     Temporary,
 }
@@ -63,18 +73,19 @@ const LAYOUT: &[(Class, &[&str])] = &[
     (Class::Cache, &["objects/info/commit-graph*", "objects/pack/multi-pack-index*"]),
     (Class::Plain, &["objects/pack/*.keep"]),
     (Class::Object, &["objects/[0-9a-f][0-9a-f]/[0-9a-f]*", "objects/pack/*"]),
-    (Class::Cache, &["FETCH_HEAD", "gc.log"]),
+    (Class::Cache, &["FETCH_HEAD", "gc.log", LOCKED]),
     (Class::Temporary, &["gc.pid", "packed-refs.new", "reftable/*.temp.*", "fsmonitor--daemon*"]),
     (Class::PackedReferences, &[PACKED_REFS]),
     (Class::Bookkeeping, &["refs/remotes/*", "refs/prefetch/*", "ORIG_HEAD", "AUTO_MERGE"]),
-    (Class::Reference, &["refs/*", "logs/refs/stash*", "HEAD", "[A-Z]*_HEAD", "shallow"]),
+    (Class::Reference, &["refs/*", "logs/refs/stash*", "HEAD", "[A-Z]*_HEAD", SHALLOW]),
     (Class::Bookkeeping, &["logs/HEAD", "logs/refs/*", "info/refs", "objects/info/packs"]),
     (Class::Bookkeeping, &["COMMIT_EDITMSG", "sharedindex.*"]),
     (Class::Index, &["index"]),
     (Class::Table, &["reftable/*.ref", "reftable/*.log"]),
     (Class::TableList, &[TABLE_LIST]),
     (Class::Config, &["config"]),
-    (Class::Plain, &["gitdir", "commondir", "locked", "config.worktree", "info/sparse-checkout"]),
+    (Class::Plain, &["gitdir", "commondir", "config.worktree", "info/sparse-checkout"]),
+    (Class::Plain, &["description", EXCLUDE, ALTERNATES]),
     (Class::Plain, &["rebase-*", "sequencer/*", "MERGE_*", "BISECT_*", "refs"]),
 ];
 
@@ -96,62 +107,98 @@ fn below_each_name(path: &str) -> impl DoubleEndedIterator<Item = &str> + Clone 
     path.match_indices('/').map(|(at, _)| &path[at + 1..])
 }
 
-/// None if the name is unknown. `is_bare`: whether the directory may also have the user's files.
-fn classify(name: &str, is_bare: bool) -> Option<Class> {
-    let Some(linked) = name.strip_prefix("worktrees/") else { return listed_class(name) };
-    let (id, inner) = linked.split_once('/').unwrap_or((linked, ""));
-    // Git deletes a record that has no `gitdir`, so the repositories of its submodules stay with it.
-    let in_module = inner.strip_prefix("modules/").into_iter().flat_map(below_each_name);
-    let is_known = [inner].into_iter().chain(in_module).any(|name| listed_class(name).is_some());
-    let is_linked = is_known || !is_bare && !DIRECTORIES.contains(&id);
-    is_linked.then_some(Class::WorkTree)
+/// The path in the record of a linked work tree, of a path in a repository.
+fn in_record(inner: &str) -> Option<&str> {
+    Some(inner.strip_prefix("worktrees/")?.split_once('/')?.1)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GitFile<'a> {
-    /// The directory that has its objects and branches, such as `project/.git`.
+    /// The directory that has its `HEAD`, such as `project/.git`. It is empty for the root.
     pub repository: &'a str,
     /// Its path in there.
     pub name: &'a str,
     /// How it is synced.
     pub class: Class,
+    /// The record of a linked work tree that it is in. Its repository is that, or a submodule there.
+    pub record: Option<&'a str>,
 }
 
 impl<'a> GitFile<'a> {
     /// None unless the path is in a `.git`, or in a bare repository named `*.git`.
-    pub fn of(path: &'a str) -> Option<GitFile<'a>> {
+    fn by_name(path: &'a str) -> Option<GitFile<'a>> {
         let (_, in_bare) = path.split_once(".git/")?;
         let hidden = path.strip_prefix(".git/").or_else(|| Some(path.split_once("/.git/")?.1));
-        let whole = hidden.unwrap_or(in_bare);
-        let (name, class) = match hidden.and_then(|name| name.strip_prefix("modules/")) {
-            // The name of a submodule may have slashes. It ends where a known file begins.
-            Some(module) => {
-                let mut names = below_each_name(module);
-                let last = names.clone().next_back()?;
-                let known = names.find_map(|name| Some((name, Some(classify(name, false)?))));
-                known.unwrap_or((last, None))
+        Some(GitFile::split(path, hidden.unwrap_or(in_bare), hidden.is_none()))
+    }
+
+    /// For a path that is probably git's, where the folder's [`GitDirs`] are not at hand.
+    pub fn presumed(path: &'a str) -> Option<GitFile<'a>> {
+        GitFile::by_name(path).or_else(|| {
+            let mut names = std::iter::once(path).chain(below_each_name(path));
+            let is_reference =
+                |name: &&str| name.starts_with("refs/heads/") || name.starts_with("refs/tags/");
+            Some(GitFile::split(path, names.find(is_reference)?, true))
+        })
+    }
+
+    /// `inner`: the part of the path in the outermost repository. `is_bare`: whether that directory
+    /// may also have the user's files.
+    fn split(path: &'a str, inner: &'a str, is_bare: bool) -> GitFile<'a> {
+        let before = |rest: &str| &path[..(path.len() - rest.len()).saturating_sub(1)];
+        let linked = in_record(inner);
+        let own = linked.unwrap_or(inner);
+        // The name of a submodule may have slashes. It ends where a known file begins.
+        let module = own.strip_prefix("modules/").filter(|_| !is_bare || linked.is_some());
+        let mut names =
+            module.into_iter().flat_map(below_each_name).chain(module.is_none().then_some(own));
+        let last = names.clone().next_back().unwrap_or(own);
+        let (name, class) = match names.find_map(|name| Some((name, listed_class(name)?))) {
+            Some(known) => known,
+            None if is_bare => {
+                let repository = before(inner);
+                return GitFile { repository, name: inner, class: Class::Plain, record: None };
             }
-            None => (whole, classify(whole, hidden.is_none())),
+            None if last.ends_with(".lock") => (last, Class::Temporary),
+            None => (last, Class::Plain),
         };
-        let repository = &path[..path.len() - name.len() - 1];
-        let class = match class {
-            // The references of such a submodule look like the logs of another.
-            Some(Class::PackedReferences)
-                if repository.ends_with("/logs") && !repository.ends_with("/modules/logs") =>
-            {
-                Class::Plain
-            }
-            Some(class) => class,
-            None if hidden == Some("worktrees") => Class::WorkTree,
-            None if hidden.is_some() && name.ends_with(".lock") => Class::Temporary,
-            None => Class::Plain,
-        };
-        Some(GitFile { repository, name, class })
+        let repository = before(name);
+        // The references of such a submodule look like the logs of another.
+        let is_unclear = repository.ends_with("/logs") && !repository.ends_with("/modules/logs");
+        let is_plain = class == Class::PackedReferences && module.is_some() && is_unclear;
+        let is_record_of_module = module.is_some()
+            && above(repository).next().is_some_and(|it| it.ends_with("/worktrees"));
+        GitFile {
+            repository,
+            name,
+            class: if is_plain { Class::Plain } else { class },
+            record: linked.map(before).or(is_record_of_module.then_some(repository)),
+        }
     }
 
     /// The path of another file of its repository.
     pub fn sibling(self, name: &str) -> String {
-        format!("{}/{name}", self.repository)
+        join(self.repository, name)
+    }
+
+    /// Whether its repository is the record of a linked work tree.
+    pub fn is_linked(self) -> bool {
+        self.record == Some(self.repository)
+    }
+
+    /// The repository that has its record, or else its own.
+    pub fn outermost(self) -> &'a str {
+        self.record.map_or(self.repository, |record| above(record).nth(1).unwrap_or_default())
+    }
+
+    /// The repository that has its objects and branches.
+    pub fn common(self) -> &'a str {
+        if self.is_linked() { self.outermost() } else { self.repository }
+    }
+
+    /// Whether a device may add lines to it that are not synced, as [`local`] describes.
+    pub fn may_have_local_lines(self) -> bool {
+        self.class == Class::Config || self.name == EXCLUDE
     }
 
     /// Whether git may move it into [`PACKED_REFS`].
@@ -186,76 +233,15 @@ impl<'a> GitFile<'a> {
     }
 }
 
-/// The class of a path; none outside repositories.
-pub fn class_of(path: &str) -> Option<Class> {
-    GitFile::of(path).map(|file| file.class)
-}
-
 /// Whether a path is a `.git`, or lies in one.
 pub fn is_in_git(path: &str) -> bool {
     path.contains(GIT) && path.split('/').any(|name| name == GIT)
 }
 
-/// Whether a path is git's own, also in a bare repository, which may have work trees in it.
-pub(super) fn is_own(path: &str) -> bool {
-    let is_in_bare = |file: GitFile| file.class != Class::Plain || is_own_directory(file.name);
-    is_in_git(path) || GitFile::of(path).is_some_and(is_in_bare)
-}
-
-/// Whether a directory's own path can make the files below it git's.
-pub(super) fn may_hold_own(directory: &str) -> bool {
-    directory.split('/').any(|name| name.ends_with(GIT))
-}
-
-/// Whether a path is a reference or its log. Those may have any name.
-pub(super) fn is_reference(path: &str) -> bool {
-    GitFile::of(path).is_some_and(|file| {
-        // A file manager leaves these in any directory, but git allows them in no name.
-        !file.name.contains("/.") && file.name.trim_start_matches("logs/").starts_with("refs/")
-    })
-}
-
-/// Whether a path stays on its device.
-pub fn is_local(path: &str) -> bool {
-    use Class::{Cache, PackedReferences, Temporary, WorkTree};
-    matches!(class_of(path), Some(PackedReferences | Cache | WorkTree | Temporary))
-}
-
-/// Whether git has a file only while a command runs.
-pub fn is_temporary(path: &str) -> bool {
-    class_of(path) == Some(Class::Temporary)
-}
-
-/// Whether older versions have synced a file, and an outdated copy of it would mislead git.
-pub(super) fn is_retired(path: &str) -> bool {
-    matches!(class_of(path), Some(Class::PackedReferences | Class::Cache))
-}
-
-/// Whether a conflict copy of a file would be of no use to git or the user.
-pub(super) fn never_conflicts(path: &str) -> bool {
-    matches!(class_of(path), Some(Class::Object | Class::Table | Class::Bookkeeping))
-}
-
-/// Whether a path is the log of a reference. Its date says nothing, because `git gc` rewrites it.
-pub(super) fn is_log(path: &str) -> bool {
-    GitFile::of(path)
-        .is_some_and(|file| file.class != Class::Plain && file.name.starts_with("logs/"))
-}
-
-/// Whether a path is the index of a work tree.
-pub fn is_index(path: &str) -> bool {
-    path.ends_with("/index") && class_of(path) == Some(Class::Index)
-}
-
-/// Whether a path is an index, or the file that has most entries of a split one.
-pub fn is_part_of_index(path: &str) -> bool {
-    is_index(path) || GitFile::of(path).is_some_and(|file| file.name.starts_with("sharedindex."))
-}
-
 /// Whether a path is the conflict copy of a reference or an index.
 pub fn is_diverged(path: &str) -> bool {
     is_conflict(path)
-        && GitFile::of(path).is_some_and(|file| {
+        && GitFile::presumed(path).is_some_and(|file| {
             file.is_users() || ["index.", "HEAD."].iter().any(|start| file.name.starts_with(start))
         })
 }
@@ -267,7 +253,8 @@ pub fn described_by(path: &str) -> Option<&str> {
 
 /// Whether the folder has a repository at this path. A new `HEAD` waits for the objects.
 pub(super) fn is_repository(git: &str, exists: impl Fn(&str) -> bool) -> bool {
-    git.ends_with(GIT) && ["HEAD", "config"].iter().any(|name| exists(&format!("{git}/{name}")))
+    let has = |name| exists(&join(git, name));
+    if git.ends_with(GIT) { has("HEAD") || has("config") } else { has("HEAD") && has("config") }
 }
 
 /// Whether a directory with this path in a bare repository is git's.
@@ -291,7 +278,10 @@ pub(super) fn shows_git(path: &str) -> bool {
 
 /// What it shows that a file in the directory `git` was deleted, or else rewritten.
 pub(super) fn git_sign(git: &str, path: &str, deleted: bool) -> Option<GitSign> {
-    let name = path.strip_prefix(git)?.strip_prefix('/')?;
+    let inner = path.strip_prefix(git)?.trim_start_matches('/');
+    // Submodules and linked work trees move on their own.
+    let file = GitFile::split(path, inner, !is_in_git(git));
+    let name = if HEADS.contains(&file.name) && !deleted { file.name } else { inner };
     let is_object = name.strip_prefix("objects/").is_some_and(|rest| rest.find('/') == Some(2));
     match (name, deleted) {
         (_, false) if HEADS.contains(&name) => Some(GitSign::Moved),

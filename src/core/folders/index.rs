@@ -383,6 +383,11 @@ pub fn above(path: &str) -> impl DoubleEndedIterator<Item = &str> {
     path.bytes().enumerate().rev().filter(|(_, byte)| *byte == b'/').map(|(at, _)| &path[..at])
 }
 
+/// The path of a name in a directory. The empty path is the root.
+pub fn join(directory: &str, name: &str) -> String {
+    if directory.is_empty() { name.to_owned() } else { format!("{directory}/{name}") }
+}
+
 /// Whether `path` is `directory` or below it. The empty path is the root.
 pub fn is_within(path: &str, directory: &str) -> bool {
     let rest = path.strip_prefix(directory);

@@ -656,6 +656,9 @@ impl Folders {
                     folder.member_dismissed(&peer, &dismissals, turn)
                 });
             }
+            FolderFrame::Gitignore { folder, choice } => {
+                self.tell(folder, out, |folder, turn| folder.member_chose(&peer, choice, turn));
+            }
             FolderFrame::Inheritance(folders) => drop(self.inheritances.insert(peer, folders)),
             FolderFrame::Query { folder, number, proof, question } => {
                 let (around, serving) = (surroundings!(self), &mut self.browsing.serving);

@@ -143,7 +143,7 @@ impl fmt::Display for FolderProblem {
             }
             FolderProblem::Damaged(paths) => write!(
                 f,
-                "damaged here, and not published: {}. The content changed, but the size and times did not; check the disk",
+                "damaged here, and not published: {}. A failing disk or a power failure may have changed the content; check the disk",
                 first_few(paths)
             ),
             FolderProblem::Repaired(paths) => write!(

@@ -395,7 +395,7 @@ impl Schedule {
         !self.paths.is_empty() || self.are_paths_running()
     }
 
-    fn is_reading_all(&self) -> bool {
+    pub fn is_reading_all(&self) -> bool {
         self.full_needed || self.count(|scope| matches!(scope, Scope::Full { .. })) > 0
     }
 

@@ -80,6 +80,15 @@ pub struct NamedState {
     /// The encrypted replicas of other folders that the user has let read this one.
     pub plain_replicas: BTreeSet<NodeId>,
     pub restriction: Restriction,
+    pub gitignore: GitignoreChoice,
+}
+
+/// Whether git's rules apply in a folder. Of two choices, the greater one holds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct GitignoreChoice {
+    /// When it was made, Unix milliseconds; 0 if nobody has chosen.
+    pub at_ms: u64,
+    pub applies: bool,
 }
 
 /// Whether the folder's other devices let this one write. What it has changed while they did not

@@ -385,6 +385,15 @@ impl FolderStore {
     ) -> Result<Arc<ScanConditions>, AddError> {
         Ok(self.existing(id)?.set_ignoring(change)?)
     }
+
+    /// Follows another member's choice whether git's rules apply.
+    pub fn follow_gitignore(
+        &self,
+        id: &FolderId,
+        applies: bool,
+    ) -> Result<Arc<ScanConditions>, AddError> {
+        Ok(self.existing(id)?.follow_gitignore(applies)?)
+    }
 }
 
 /// Gives a directory the marker of a folder, unless it has another's.

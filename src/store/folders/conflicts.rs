@@ -189,7 +189,7 @@ fn open_root(site: &Site) -> io::Result<Root<'_>> {
 
 /// Makes ordinary files of both sides, if they are references that git has packed.
 fn loosen_references(site: &Site, copy: &str) -> io::Result<()> {
-    if !GitFile::of(copy).is_some_and(GitFile::may_be_packed) {
+    if !site.git().file(copy).is_some_and(GitFile::may_be_packed) {
         return Ok(());
     }
     let _applying = site.applying.lock();

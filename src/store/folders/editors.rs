@@ -29,20 +29,26 @@ impl Editors {
 
     /// Whether a program may be saving a file that nobody has open. `dir`: its directory.
     pub fn may_be_saving(&self, dir: &Dir, path: &str, now: Instant) -> io::Result<bool> {
-        for lock in locks_of(split(path).1) {
-            // A name that is too long for the disk has no lock.
-            let found = match dir.stat(&real(&lock)) {
-                Err(error) if error.kind() == io::ErrorKind::InvalidFilename => None,
-                found => unless_gone(found)?,
-            };
-            if found.is_some() {
-                let closed = *self.0.lock().entry(path.into()).or_insert(now);
-                return Ok(now.duration_since(closed) < SAVE_MAX);
-            }
+        if has_lock_file(dir, path)? {
+            let closed = *self.0.lock().entry(path.into()).or_insert(now);
+            return Ok(now.duration_since(closed) < SAVE_MAX);
         }
         self.0.lock().remove(path);
         Ok(false)
     }
+}
+
+/// Whether an office program has put its lock beside a file. `dir`: its directory.
+pub(super) fn has_lock_file(dir: &Dir, path: &str) -> io::Result<bool> {
+    for lock in locks_of(split(path).1) {
+        match unless_gone(dir.stat(&real(&lock))) {
+            // A name that is too long for the disk has no lock.
+            Err(error) if error.kind() == io::ErrorKind::InvalidFilename => {}
+            Ok(None) => {}
+            found => return found.map(|_| true),
+        }
+    }
+    Ok(false)
 }
 
 #[cfg(test)]

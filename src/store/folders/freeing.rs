@@ -9,7 +9,7 @@ use kith_folders::browsing::{
 };
 use kith_folders::entry::{Entry, Kind};
 use kith_folders::filter::{PathState, TEMPORARY_PREFIX, is_rules_file};
-use kith_folders::git::{Class, class_of};
+use kith_folders::git::Class;
 use kith_folders::index::{FolderPath, Stamp, fnv1a};
 use kith_os::{Meta, unless_gone};
 use kith_pieces::names::real;
@@ -17,6 +17,7 @@ use kith_pieces::names::real;
 use super::applier::{Outgoing, Programs};
 use super::browsing::open_root;
 use super::database::Database;
+use super::git::local;
 use super::git::packed::{self, Leaving};
 use super::hash::kind_of;
 use super::history::surface;
@@ -114,6 +115,9 @@ pub(super) fn check(root: &Root, files: &[NamedKind], tag: Tag) -> io::Result<Ve
             place.dir.sync()?;
         }
         file.iter().for_each(|file| file.drop_cached());
+        if local::shared_content(root.site, path)?.is_some_and(|it| Some(it) == kind.content()) {
+            return Ok(Held::Copy);
+        }
         Ok(compare(&place, &name, &meta, kind)?.map_or(Held::Damaged, |_| Held::Copy))
     };
     let checked = files.iter().map(|file| {
@@ -159,6 +163,9 @@ pub(super) fn inventory(
     let applying = site.applying.lock();
     let leaving = files.iter().map(|(path, kind)| Leaving { path, kind, is_removed: true });
     packed::loosen(root, leaving).1.into_values().next().map_or(Ok(()), Err)?;
+    for (path, content) in files.iter().filter_map(|(path, kind)| Some((path, kind.content()?))) {
+        local::remove_lines(root, path, content)?;
+    }
     drop(applying);
     for (path, kind) in files {
         match examine(root, &path, &kind, tag) {
@@ -291,7 +298,7 @@ pub(super) fn sweep(site: &Site, scope: &FreeScope) -> io::Result<KeptFiles> {
         let why = match state {
             _ if is_rules_file(path)
                 || filter.is_litter(path)
-                || class_of(path) == Some(Class::Cache)
+                || filter.git.class_of(path) == Some(Class::Cache)
                 || was_synced && !scope.on_demand =>
             {
                 return Ok(());

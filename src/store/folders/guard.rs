@@ -1,11 +1,13 @@
 //! Establishes the conditions under which a folder may be read and written: that its root is the indexed one, and what
 //! is left out.
 
+mod contents;
 mod ignored;
 mod kept;
 mod marking;
 mod own;
 mod record;
+mod repositories;
 mod rules;
 mod tracked;
 
@@ -18,6 +20,7 @@ use kith_folders::anchors::{Anchors, DirectoryIdentity};
 use kith_folders::filter::{
     Filter, Ignoring, Marks, RULES_FILE, RuleFiles, RuleTree, RuleVersions,
 };
+use kith_folders::git::GitDirs;
 use kith_folders::scan::ScanConditions;
 use kith_folders::status::{PATHS_SHOWN, StopReason};
 use kith_folders::{FolderId, OWN_DIRECTORY};
@@ -257,6 +260,12 @@ impl Site {
         if !guard.compared {
             self.compare_record(guard, root)?;
             guard.compared = true;
+            // On a full disk, it could not be created when files are to be freed.
+            if unless_gone(root.child(OWN_DIRECTORY.as_bytes())?.stat(EXCLUSIONS))?.is_none()
+                && let Err(error) = write_number(root, EXCLUSIONS, guard.saved.exclusions)
+            {
+                log::debug!("cannot count exclusions in {}: {error}", self.root.display());
+            }
             if let Err(error) = own::hide_from_git(root) {
                 log::debug!("git may list {OWN_DIRECTORY} in {}: {error}", self.root.display());
             }
@@ -395,6 +404,7 @@ impl Site {
             selection: self.options.lock().selection.without(&guard.saved.withheld),
             private: guard.private.union(&guard.found_private).cloned().collect(),
             tracked: guard.tracked.synced.clone(),
+            git: GitDirs::clone(&self.git()),
         }
     }
 
@@ -434,18 +444,6 @@ impl Site {
         if guard.found_private.insert(path.to_ascii_lowercase()) {
             guard.filter_changed = true;
             self.publish(&mut guard);
-        }
-    }
-
-    /// Notes whether a git repository has a format that this version does not know.
-    pub fn set_unknown_format(&self, repository: &str, is_unknown: bool) {
-        let guard = &mut *self.guard.lock();
-        let all = &mut guard.unknown_repositories;
-        let is_new =
-            if is_unknown { all.insert(repository.to_owned()) } else { all.remove(repository) };
-        if is_new {
-            guard.observed = true;
-            self.publish(guard);
         }
     }
 
@@ -499,11 +497,25 @@ impl Site {
     ) -> Result<Arc<ScanConditions>, DbError> {
         let guard = &mut *self.guard.lock();
         self.change_privacy(guard, |Guard { privacy, tracked, .. }| {
+            let followed_git = privacy.ignoring.gitignore;
             change(&mut privacy.ignoring);
             tracked.forget_readings("");
-            if !privacy.ignoring.gitignore {
+            if followed_git && !privacy.ignoring.gitignore {
                 privacy.files.drop_git();
-                tracked.clear();
+            }
+        })?;
+        *self.ignoring.lock() = guard.privacy.ignoring;
+        Ok(guard.conditions())
+    }
+
+    /// Follows another member's choice whether git's rules apply. What they have ignored here stays.
+    pub fn follow_gitignore(&self, applies: bool) -> Result<Arc<ScanConditions>, DbError> {
+        let guard = &mut *self.guard.lock();
+        self.change_privacy(guard, |Guard { privacy, tracked, .. }| {
+            privacy.ignoring.gitignore = applies;
+            tracked.forget_readings("");
+            if !applies {
+                privacy.files.replace_git();
             }
         })?;
         *self.ignoring.lock() = guard.privacy.ignoring;

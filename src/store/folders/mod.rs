@@ -44,6 +44,7 @@ mod site;
 mod skipped;
 mod snapshots;
 mod sources;
+mod spare;
 mod staging;
 mod stamp;
 mod tables;
@@ -505,7 +506,9 @@ impl FolderStore {
 
     /// Removes all stored versions at and below a path. Returns their number and size.
     pub fn purge(&self, id: &FolderId, path: &str) -> io::Result<(u64, u64)> {
-        History(&*self.site_or_error(id)?).purge(path)
+        let site = self.site_or_error(id)?;
+        spare::release(&site);
+        History(&site).purge(path)
     }
 
     /// The latest changes at and below a path, newest first.

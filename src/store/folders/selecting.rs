@@ -12,6 +12,7 @@ use super::FolderStore;
 use super::admin::{AddError, EXCLUDED_MAX, unusable};
 use super::browsing::open_root;
 use super::site::{Options, Site};
+use super::spare;
 use super::walk::Walk;
 
 /// What the user makes of paths.
@@ -50,6 +51,9 @@ impl FolderStore {
             })?;
             return Ok((site.follow_inclusion(&paths)?, refusals));
         }
+        if choice == Choice::ExcludeToFree {
+            spare::release(&site);
+        }
         // A paused folder takes the paths out of its index only later.
         site.count_exclusion();
         site.change_selection(|options| {
@@ -87,6 +91,7 @@ impl FolderStore {
     /// Checks that returning these paths to on demand publishes nothing.
     pub fn check_freeing(&self, id: &FolderId, paths: &BTreeSet<String>) -> Result<(), AddError> {
         let site = self.existing(id)?;
+        spare::release(&site);
         let root = open_root(&site).map_err(unusable(&site.root))?;
         let filter = &root.conditions.filter;
         for path in paths.iter().filter(|path| filter.selection.excludes(path)) {

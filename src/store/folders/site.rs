@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use kith_folders::event::RowUpdate;
 use kith_folders::filter::{Ignoring, Selection};
+use kith_folders::git::GitDirs;
 use kith_folders::safety::Safety;
 use kith_folders::state::FolderState;
 use kith_folders::{FolderId, OWN_DIRECTORY};
@@ -20,7 +21,9 @@ use serde::{Deserialize, Serialize};
 
 use super::applier::Unfinished;
 use super::editors::Editors;
+use super::git::local::Hidden;
 use super::git::packed::LastPacked;
+use super::git::private::PrivateIds;
 use super::guard::{Guard, resolved};
 use super::history::{History, HistoryState};
 use super::listers::Listers;
@@ -122,6 +125,8 @@ pub(super) struct Site {
     pub usable_bytes: Mutex<u64>,
     pub snapshots: SnapshotState,
     pub packed: LastPacked,
+    pub hidden: Hidden,
+    pub private_ids: PrivateIds,
     pub vanished: Mutex<Vanished>,
     pub editors: Editors,
     pub rewrites: Rewrites,
@@ -129,6 +134,8 @@ pub(super) struct Site {
     pub withheld: Mutex<Vec<String>>,
     /// The guard's options, for the same reason.
     pub ignoring: Mutex<Ignoring>,
+    /// Which paths are git's. It changes under the lock of the guard.
+    pub git: Mutex<Arc<GitDirs>>,
     /// The folder's running time when this was made, and the machine's.
     age_at_start: (u64, u64),
 }
@@ -191,6 +198,9 @@ impl Site {
             usable_bytes: Mutex::default(),
             snapshots: SnapshotState::default(),
             packed: LastPacked::default(),
+            hidden: Hidden::default(),
+            private_ids: PrivateIds::default(),
+            git: Mutex::default(),
             vanished: Mutex::default(),
             editors: Editors::default(),
             rewrites: Rewrites::default(),
@@ -204,6 +214,10 @@ impl Site {
 
     pub fn tables(&self) -> &Tables {
         &self.shared.tables
+    }
+
+    pub fn git(&self) -> Arc<GitDirs> {
+        Arc::clone(&self.git.lock())
     }
 
     /// Changes the options. Nothing changes unless they are saved.

@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use data_encoding::HEXLOWER;
 use kith_base::backoff;
 use kith_folders::entry::Content;
-use kith_folders::git::is_index;
 use kith_folders::index::FolderPath;
 use kith_os::{File, unless_gone};
 use kith_text::size;
@@ -113,7 +112,7 @@ impl Snapshots<'_> {
             return Ok(None);
         }
         let file = self.find(content)?;
-        if file.is_some() && !is_index(path) {
+        if file.is_some() && !self.0.git().is_index(path) {
             self.rest(path, READ_FOR);
         }
         Ok(file)
@@ -241,8 +240,9 @@ impl Snapshots<'_> {
         let site = self.0;
         let mut live = site.tables().sources(&site.id, &content.hash).map_err(io::Error::other)?;
         live.retain(|source| matches!(source, Source::Live(_)));
-        let may_be_refreshed =
-            live.iter().any(|source| matches!(source, Source::Live(path) if is_index(path)));
+        let may_be_refreshed = live
+            .iter()
+            .any(|source| matches!(source, Source::Live(path) if site.git().is_index(path)));
         Ok(may_be_refreshed || !live.is_empty() && sources::open(site, content, &live).is_err())
     }
 }

@@ -12,7 +12,7 @@ use kith_folders::sqlite::{HEAD_BYTES, is_database};
 use kith_os::{Dir, File};
 use kith_pieces::names::real;
 
-use super::git::packed;
+use super::git;
 use super::hash;
 use super::history::History;
 use super::site::{Site, descend};
@@ -49,7 +49,7 @@ pub(super) fn open(site: &Site, content: Content, sources: &[Source]) -> io::Res
     let open_one = |source: &Source| {
         let (file, known) = match source {
             Source::Live(path) => {
-                if let Some(value) = packed::value_with(site, path, content)? {
+                if let Some(value) = git::value_with(site, path, content)? {
                     return Snapshots(site).of_bytes(&value, content);
                 }
                 let row = site.tables().row(&site.id, path).map_err(io::Error::other)?;
@@ -111,14 +111,13 @@ pub(super) fn read(
     buffer: &mut [u8],
 ) -> io::Result<()> {
     let content = wanted.content;
-    if part == Part::Piece(0)
-        && let Some(value) = packed::value_with(site, &wanted.path, content)?
-    {
-        return copy_range(&value, offset, buffer);
-    }
-    let mut snapshot = match wanted.stamp {
-        Some(_) => Snapshots(site).open(&wanted.path, content)?,
-        None => None,
+    let mut snapshot = match git::value_with(site, &wanted.path, content)? {
+        Some(value) if part == Part::Piece(0) => return copy_range(&value, offset, buffer),
+        Some(value) => Some(Snapshots(site).of_bytes(&value, content)?),
+        None if wanted.stamp.is_none() => None,
+        // Its local lines name private files.
+        None if git::local::shared(site, &wanted.path)?.is_some() => return Err(changed()),
+        None => Snapshots(site).open(&wanted.path, content)?,
     };
     let known = wanted.stamp.filter(|_| snapshot.is_none());
     let mut open_file = || match wanted.stamp {

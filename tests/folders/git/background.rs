@@ -155,8 +155,12 @@ fn system_a_linked_work_tree_outlasts_pruning_and_a_rename_on_another_device() {
         "git worktree add -q --detach ../../fix; cd ../../fix; save detached; echo b >b; git add b",
     );
     sync(&[&desk, &lap]);
-    git(&lap, &format!("test ! -e .git/worktrees/fix; git worktree prune; {PRUNE}"));
-    agree([&lap, &desk]);
+    git(&lap, &format!("git worktree prune; {PRUNE}; test -e .git/worktrees/fix/index"));
+    sync(&[&lap, &desk]);
+    git(&lap, "rm -r .git/worktrees/fix");
+    sync(&[&lap, &desk]);
+    lap.until("the record is back", |_| lap.path("code/.git/worktrees/fix/index").exists());
+    sync(&[&desk, &lap]);
     lap.sh("mv notes/code notes/moved");
     sync(&[&lap, &desk]);
     git(&desk, "git -C ../moved worktree repair");

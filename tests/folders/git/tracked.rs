@@ -161,7 +161,7 @@ fn system_tracking_a_file_elsewhere_does_not_publish_this_devices_own() {
     git(&lap, &write("secret"));
     git(&desk, &format!("{}; git add -f .env", write("sample")));
     lap.until("it is kept private", |status| mentions(&status["withheld"], ".env"));
-    assert!(lap.folder(&["status", "notes"]).contains("git stash and git commit -a"));
+    assert!(lap.folder(&["status", "notes"]).contains("move yours out of the folder"));
     lap.stop();
     lap.start();
     sync(&[&lap, &desk]);

@@ -103,7 +103,7 @@ fn check_equal(Life { machines, keeps_attributes, .. }: &Life) {
 /// Whether a line of [`contents`] is about a file that git keeps as it likes on each machine.
 fn is_stored_freely(line: &str) -> bool {
     let path = line.split(' ').next().unwrap_or(line);
-    git::is_local(path) || path.contains(".git/refs/")
+    git::GitDirs::default().is_local(path) || path.contains(".git/refs/")
 }
 
 /// `git gc` gives each log a new date, which stays on its machine. The content must still be equal.

@@ -300,6 +300,15 @@ impl RuleFiles {
         self.expected.retain(|path| split_rules_path(path).1 == RULES_FILE);
     }
 
+    /// Git's files stop counting on another member's word.
+    pub fn replace_git(&mut self) {
+        let is_gits = |path: &str| split_rules_path(path).1 != RULES_FILE;
+        for (_, file) in self.files.iter_mut().filter(|(path, _)| is_gits(path)) {
+            file.replace(Rules::default());
+        }
+        self.expected.retain(|path| !is_gits(path));
+    }
+
     /// The rules that apply.
     pub fn tree(&self, versions: RuleVersions) -> RuleTree {
         let mut tree = RuleTree::default();

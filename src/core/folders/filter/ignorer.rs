@@ -3,7 +3,7 @@
 use kith_base::text::typed::decode;
 use kith_pieces::names::real_path;
 
-use super::{Filter, Rules, git};
+use super::{Filter, Rules};
 use crate::index::above;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -33,16 +33,16 @@ impl Filter {
     pub fn ignorer<'a>(&self, path: &'a str, directory: bool) -> Option<(&'a str, Ignorer)> {
         if self.is_private(path) {
             return Some((path, Ignorer::Own));
-        } else if git::is_local(path) {
+        } else if self.git.is_local(path) {
             return Some((path, Ignorer::Git));
         }
         // No exception counts below an ignored directory, so the topmost one is named.
-        let is_tracked = self.is_tracked(path, directory);
+        let exemption = self.exemption(path, directory);
         let mut levels = above(path).rev().map(|above| (above, true)).chain([(path, directory)]);
         let (path, directory) =
-            levels.find(|(path, directory)| self.matches(path, *directory, is_tracked))?;
+            levels.find(|(path, directory)| self.matches(path, *directory, exemption))?;
         let Some(Deciding { base, name, rules, age }) =
-            self.rules.deciding(path, directory, is_tracked).flatten()
+            self.rules.deciding(path, directory, exemption.covers(path)).flatten()
         else {
             return Some((path, Ignorer::Litter));
         };

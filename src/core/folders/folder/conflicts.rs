@@ -1,14 +1,30 @@
 //! Where the loser of a conflict is kept.
 
+use kith_base::wire::bounded::Text;
+use kith_mesh::record::LABEL_BYTES_MAX;
+use kith_pieces::names::check_path;
+
 use super::{FolderView, Turn};
 use crate::conflict::{conflict_path, family_of};
 use crate::entry::Entry;
-use crate::git;
 use crate::history::Fate;
 use crate::index::{FolderPath, Row, Seen};
 
 /// Maximum number of conflict copies of one file. Further losers go to the history.
 pub const CONFLICT_COPIES_MAX: usize = 10;
+
+pub(super) const NO_ROOM_BESIDE: &str = "two devices have changed it, and the path of a conflict \
+    copy would be too long; give it a shorter name or directory here";
+
+/// The device after which the conflict copy of a file is named.
+fn author<'a>(row: &'a Row, turn: &Turn<'a>) -> &'a Text<LABEL_BYTES_MAX> {
+    if row.local_change.is_some() { turn.label } else { &row.entry.by }
+}
+
+/// Whether a path is too long for a conflict copy. Its file must then stay, or nobody would see it.
+pub(super) fn lacks_room_beside(path: &str, row: &Row, turn: &Turn) -> bool {
+    check_path(&conflict_path(path, author(row, turn), row.seen().modified_ns, 0)).is_err()
+}
 
 impl FolderView<'_> {
     /// The path at which to keep a file that lost a conflict, and the row for that path. None if the same content is
@@ -20,7 +36,7 @@ impl FolderView<'_> {
         turn: &Turn,
     ) -> (Option<(FolderPath, Row)>, Fate) {
         let seen = row.seen();
-        let by = if row.local_change.is_some() { turn.label } else { &row.entry.by };
+        let by = author(row, turn);
         let beside = match self.path_beside(path, &seen, by) {
             Ok(beside) => beside,
             Err(fate) => return (None, fate),
@@ -42,7 +58,7 @@ impl FolderView<'_> {
         seen: &Seen,
         by: &str,
     ) -> Result<FolderPath, Fate> {
-        if git::never_conflicts(path) {
+        if self.git().never_conflicts(path) {
             return Err(Fate::Conflict);
         }
         let mut more = 0;
@@ -68,8 +84,7 @@ impl FolderView<'_> {
         let copies = copies
             .filter(|(copy, row)| row.kind().has_content() && ending(copy) == ending(&beside));
         // The name may also be too long for a path.
-        if copies.count() >= CONFLICT_COPIES_MAX || kith_pieces::names::check_path(&beside).is_err()
-        {
+        if copies.count() >= CONFLICT_COPIES_MAX || check_path(&beside).is_err() {
             return Err(Fate::Conflict);
         }
         Ok(beside)

@@ -127,6 +127,7 @@ impl Folder {
         self.state_changed(turn.now);
         self.puller.wants.offer_reverts(Holder::Member(peer));
         self.name_writers(peer, turn);
+        self.tell_gitignore(peer, turn);
         self.removals.compare(self.id, peer, false, turn);
     }
 
@@ -143,6 +144,7 @@ impl Folder {
             }
             // The list may have been lost, and a member with a `Read` key ignores writers that nobody has named.
             self.name_writers(*peer, turn);
+            self.tell_gitignore(*peer, turn);
             self.removals.compare(self.id, *peer, true, turn);
             self.alerts.tell(self.id, *peer, turn);
         } else {
@@ -284,13 +286,14 @@ impl Folder {
         common.has_rest = self.status().has_noted_all();
         let stamps = Stamps::of(&common, (progress.differing, progress.partial));
         self.contacts.news.set_stamps(stamps);
+        let awaits_rules = self.awaits_gitignore() || self.puller.wants.awaits_rules();
         let outlook = Outlook {
             folder: self.id,
             index: &self.index,
             progress,
             stamps,
             statement: &|member| statement_for(&common, member, &self.index, &self.puller.wants),
-            awaits_rules: self.puller.wants.awaits_rules(),
+            awaits_rules,
             crowded: turn.sending > usize::from(self.is_sending()),
         };
         let mut stale = false;
@@ -382,12 +385,7 @@ impl Folder {
             self.puller.wants.depend_on(peer) || self.puller.wants.held_by(peer).next().is_some();
         self.copies.parted(&peer.device(), is_unfinished, turn.unix_ms);
         self.save_state_now(turn);
-        let mut lost = Vec::new();
-        for (path, want) in self.puller.wants.iter_mut() {
-            if want.remove_holder(peer) && want.is_abandoned() {
-                lost.push(path.clone());
-            }
-        }
+        let lost = self.puller.wants.remove_holder(peer);
         // These entries are offered again when a member that has them is linked. Meanwhile, other members may have
         // entries that had to give way to them.
         lost.iter().for_each(|path| self.drop_want(path, turn));

@@ -27,6 +27,7 @@ mod damage;
 mod exclusions;
 mod explaining;
 mod following;
+mod gitignore;
 mod members;
 mod publisher;
 mod publishing;
@@ -189,6 +190,7 @@ pub(super) struct Folder {
     saved_at: Option<Time>,
     /// None until the first scan has reported them.
     conditions: Option<Arc<ScanConditions>>,
+    following: gitignore::Following,
     schedule: Schedule,
     after_scan: Vec<AfterScan>,
     publisher: Publisher,
@@ -262,6 +264,7 @@ impl Folder {
             save_at: first_start.then_some(now),
             saved_at: None,
             conditions: None,
+            following: gitignore::Following::Done,
             schedule: Schedule::new(now),
             after_scan: Vec::new(),
             publisher: Publisher { confirm_deletes, ..Publisher::default() },

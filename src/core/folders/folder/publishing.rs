@@ -36,11 +36,11 @@ impl Folder {
         }
         match (triage, &row) {
             (Triage::ScanAfterApply, _) => {
-                if let Some(Stage::Applying { look, .. }) =
-                    self.puller.wants.get_mut(&path).map(|want| &mut want.stage)
-                {
-                    *look = true;
-                }
+                self.puller.wants.update(&path, |want| {
+                    if let Stage::Applying { look, .. } = &mut want.stage {
+                        *look = true;
+                    }
+                });
             }
             (Triage::ScanAgain, _) => self.look(&path, turn),
             (Triage::Decide, Some(row))

@@ -6,13 +6,14 @@ use kith_mesh::NodeId;
 use kith_mesh::access::FolderRole;
 use kith_pieces::names::check_path;
 
+use super::conflicts::{NO_ROOM_BESIDE, lacks_room_beside};
 use super::puller::rules::{self, Offer, Response, Start};
 use super::wants::{Origin, SMALL_BYTES, Stage, Want};
 use super::{Folder, Turn, view};
 use crate::cause::Cause;
 use crate::entry::{Content, Entry, Kind, Verdict};
 use crate::event::{Apply, ApplyObstacle, ContentPart, Effect, WriteError};
-use crate::git;
+use crate::history::Fate;
 use crate::holder::Holder;
 use crate::index::{FolderPath, Row, Seen, Stamp};
 use crate::layout::Part;
@@ -93,8 +94,9 @@ impl Folder {
         }
         self.log(path, cause, turn);
         // A replica's log may list git's local files, of which nobody needs a copy.
-        self.puller.declines |=
-            why == Untaken::Ignored && entry.kind.has_content() && !git::is_local(path);
+        self.puller.declines |= why == Untaken::Ignored
+            && entry.kind.has_content()
+            && !self.view().git().is_local(path);
         self.note_untaken(peer, path, entry.kind.has_content().then_some(why));
         if may_rename {
             self.exclusions.note_ignored(path, entry, &view!(self));
@@ -214,13 +216,15 @@ impl Folder {
     ) -> bool {
         let writes = self.view().vouches(peer, &self.replicas);
         let fixed = self.puller.wants.is_fixed(path);
-        let Some(want) = self.puller.wants.get_mut(path) else { return true };
+        let Some(want) = self.puller.wants.get(path) else { return true };
         if want.entry == *entry {
-            // Even a member that can only read may have the content.
-            want.add_holder(*peer);
-            if matches!(want.stage, Stage::Waiting { passing: true, .. }) {
-                self.puller.wants.set_stage(path, Stage::Ready);
-            }
+            self.puller.wants.update(path, |want| {
+                // Even a member that can only read may have the content.
+                want.add_holder(*peer);
+                if matches!(want.stage, Stage::Waiting { passing: true, .. }) {
+                    want.stage = Stage::Ready;
+                }
+            });
             return false;
         }
         if fixed {
@@ -230,7 +234,10 @@ impl Folder {
         // Members that are not holders get the wanted entry once it is on this disk. If a member's own entry is newer,
         // the member then sends it again.
         let better = writes && matches!(want.entry.judge(entry), Verdict::Take { .. });
-        if want.remove_holder(peer) && want.holders.is_empty() && want.origin == Origin::Remote {
+        let was_last = |want: &mut Want| {
+            want.remove_holder(peer) && want.holders.is_empty() && want.origin == Origin::Remote
+        };
+        if self.puller.wants.update(path, was_last) == Some(true) {
             self.drop_want(path, turn);
             // Entries that gave way to the want must come again, unless a new want takes its place.
             if !better || !matches!(self.view().judge(path, entry), Verdict::Take { .. }) {
@@ -473,6 +480,9 @@ impl Folder {
             return self.done(path, row, turn);
         }
         let (keep, fate) = rules::fate_of_old(&self.view(), path, &row, turn);
+        if fate == Fate::Conflict && old.is_some_and(|old| lacks_room_beside(path, old, turn)) {
+            return self.fail(path, NO_ROOM_BESIDE, false, turn);
+        }
         let old = old.map_or(Kind::Deleted, |old| old.kind().clone());
         // The halves of a move must stay together.
         let urgent = want.fresh && row.kind().has_content() && moved_from.is_none();
@@ -728,7 +738,7 @@ impl Folder {
             } else if want.is_some_and(|want| want.sources().is_empty()) {
                 self.fail(path, "no connected member can provide this version", true, turn);
             } else if self.puller.request_parts(self.id, path, turn) {
-                self.puller.wants.reindex(path);
+                continue;
             } else if self.puller.is_starved(self.id, path, turn) {
                 self.fail(
                     path,
@@ -744,13 +754,7 @@ impl Folder {
 
     /// The disk has written a part.
     pub fn stored(&mut self, request: &ContentPart, turn: &mut Turn) {
-        let Some(Want { stage: Stage::Fetching { missing, open, .. }, .. }) =
-            self.puller.fetching(&request.path, request.content)
-        else {
-            return;
-        };
-        *open = open.saturating_sub(1);
-        if *open == 0 && missing.is_empty() {
+        if self.puller.stored(request) {
             self.apply(&request.path, turn);
         }
     }
@@ -778,13 +782,14 @@ impl Folder {
 
     /// A holder no longer has what is wanted at this path. The want ends with its last holder.
     pub(super) fn withdraw(&mut self, path: &FolderPath, holder: &Holder, turn: &mut Turn) {
-        if let Some(want) = self.puller.wants.get_mut(path)
-            && want.origin == Origin::Remote
-            && !want.is_applying()
-            && !want.pinned
-            && want.remove_holder(holder)
-            && want.holders.is_empty()
-        {
+        let is_abandoned = |want: &mut Want| {
+            want.origin == Origin::Remote
+                && !want.is_applying()
+                && !want.pinned
+                && want.remove_holder(holder)
+                && want.holders.is_empty()
+        };
+        if self.puller.wants.update(path, is_abandoned) == Some(true) {
             self.drop_want(path, turn);
             self.recheck(turn);
         }

@@ -3,7 +3,7 @@
 //! Git writes `description` once, so its date identifies the repository.
 
 use super::FolderView;
-use crate::git::{Class, GitFile, described_by};
+use crate::git::{Class, described_by};
 use crate::index::{Row, Seen};
 use crate::state::Repository;
 use crate::status::PATHS_SHOWN;
@@ -52,7 +52,9 @@ impl Repositories {
             let refs = format!("{git}/ref");
             let left = folder.index.starting_with(&refs).filter(|(path, row)| {
                 row.kind().has_content()
-                    && GitFile::of(path)
+                    && folder
+                        .git()
+                        .file(path)
                         .is_some_and(|file| file.is_users() || file.class == Class::TableList)
                     && row.entry.by != gone.entry.by
                     && folder.wants.get(path).is_none()

@@ -17,7 +17,7 @@ use crate::entry::{Entry, Kind};
 use crate::event::{Answer, Command, Effect, RowUpdate};
 use crate::filter::PathState;
 use crate::frame::Absence;
-use crate::git::{GitFile, is_index, is_retired, shows_git};
+use crate::git::shows_git;
 use crate::index::{FolderPath, Row, Seen, Stamp, above};
 use crate::member::Untaken;
 use crate::problem::FolderProblem;
@@ -134,7 +134,7 @@ impl Folder {
             for found in batch {
                 self.count_version(&found, begun, turn.now);
                 let found = if self.follows_objects(&found) {
-                    self.publisher.departures.hold(found)
+                    self.publisher.departures.hold(view!(self).git(), found)
                 } else {
                     Some(found)
                 };
@@ -155,7 +155,7 @@ impl Folder {
             self.index.get(path).is_none_or(|row| *row.kind() != seen.kind)
         };
         !self.rights.is_receive_only()
-            && GitFile::of(path).is_some()
+            && self.view().git().file(path).is_some()
             && !self.puller.wants.is_applying(path)
             && (self.publisher.settling.is_ripe(path) || now.as_ref().is_some_and(is_new))
     }
@@ -172,7 +172,7 @@ impl Folder {
         let Found { path, known, .. } = found;
         let Some((seen, stamp)) = &found.now else { return self.schedule.pacing.end_wait(path) };
         if known.is_none_or(|known| known == *stamp)
-            || GitFile::of(path).is_some()
+            || self.view().git().file(path).is_some()
             || self.puller.wants.is_applying(path)
         {
             return;
@@ -213,7 +213,7 @@ impl Folder {
         let full = matches!(scope, Some(Scope::Full { .. }));
         for found in self.publisher.departures.release(&mut self.schedule, turn.now) {
             // The snapshot of the old version is not needed any more.
-            if is_index(&found.path) {
+            if self.view().git().is_index(&found.path) {
                 self.upkeep.tidy_soon(turn.now);
             }
             self.found(found, turn);
@@ -319,6 +319,7 @@ impl Folder {
         }
         if old.as_ref().is_none_or(|old| old.filter != new.filter) {
             self.puller.declines = false;
+            self.puller.wants.follow_repositories(&new.filter.git);
             let selection = old.as_ref().map(|old| &old.filter.selection);
             self.copies.follow_selection(selection, &new.filter.selection);
             if self.exclusions.follow_filter(&view!(self)) {
@@ -331,6 +332,7 @@ impl Folder {
                 self.recheck(turn);
             }
         }
+        self.follow_gitignore(turn);
         old.is_some()
     }
 
@@ -354,7 +356,7 @@ impl Folder {
             self.drop_want(path, turn);
         }
         for path in rows {
-            if is_retired(&path)
+            if self.view().git().is_retired(&path)
                 && self.view().writes()
                 && self.view().keeps(above(&path).next().unwrap_or_default(), true)
             {

@@ -15,7 +15,7 @@ use crate::browsing::{Held, NamedKind};
 use crate::entry::{Entry, Kind, Verdict};
 use crate::event::Effect;
 use crate::filter::{PathState, Selection};
-use crate::git::{Class, GitFile, TABLE_LIST, never_conflicts};
+use crate::git::{Class, GitDirs, GitFile, TABLE_LIST};
 use crate::holder::Holder;
 use crate::index::Index;
 use crate::key::{FolderId, FolderKey};
@@ -110,6 +110,12 @@ impl<'a> FolderView<'a> {
             PathState::OnDemand if self.departed.origin(entry).is_some() => PathState::Kept,
             state => state,
         }
+    }
+
+    /// Which paths are git's. Before the first scan, only their names tell.
+    pub fn git(&self) -> &'a GitDirs {
+        static NAMED: GitDirs = GitDirs { unnamed: BTreeSet::new(), mirrors: BTreeSet::new() };
+        self.conditions.map_or(&NAMED, |known| &known.filter.git)
     }
 
     /// None before the first scan.
@@ -254,13 +260,14 @@ impl<'a> FolderView<'a> {
         let has_tables = |file: GitFile| {
             self.index.get(&file.sibling(TABLE_LIST)).is_some_and(|row| row.kind().has_content())
         };
+        let is_unknown = |file: GitFile| {
+            self.conditions.is_some_and(|all| all.unknown_repositories.contains(file.common()))
+        };
         let is_opaque = |file: GitFile| {
             file.class == Class::TableList
                 || file.class == Class::Index && has_tables(file)
-                || self
-                    .conditions
-                    .is_some_and(|all| all.unknown_repositories.contains(file.repository))
-                    && !never_conflicts(path)
+                // Two devices may each have a work tree of their own under one name.
+                || (file.is_linked() || is_unknown(file)) && !self.git().never_conflicts(path)
         };
         let conflicts = |ours: Entry| {
             ours.kind.has_content()
@@ -269,7 +276,7 @@ impl<'a> FolderView<'a> {
                 && ours.version.partial_cmp(&entry.version).is_none()
         };
         !self.receive_only
-            && GitFile::of(path).is_some_and(is_opaque)
+            && self.git().file(path).is_some_and(is_opaque)
             && self.index.get(path).is_some_and(|row| conflicts(row.entry))
     }
 

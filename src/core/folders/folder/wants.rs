@@ -10,6 +10,7 @@ use super::twins::Twins;
 use crate::entry::{Entry, Verdict};
 use crate::event::Apply;
 use crate::filter::is_rules_file;
+use crate::git::GitDirs;
 use crate::git::order::Arrivals;
 use crate::holder::Holder;
 use crate::index::{FolderPath, above, below};
@@ -231,17 +232,28 @@ impl Wants {
         self.all.get(path)
     }
 
-    /// The want of a path. Its stage may be changed only in ways that [`Wants::reindex`] follows.
-    pub fn get_mut(&mut self, path: &str) -> Option<&mut Want> {
-        self.all.get_mut(path)
+    /// Changes the want of a path, and keeps the indexes in step.
+    pub fn update<T>(
+        &mut self,
+        path: &FolderPath,
+        change: impl FnOnce(&mut Want) -> T,
+    ) -> Option<T> {
+        self.index(path, false);
+        let result = self.all.get_mut(path).map(change);
+        self.index(path, true);
+        result
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (&FolderPath, &Want)> {
         self.all.iter()
     }
 
-    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&FolderPath, &mut Want)> {
-        self.all.iter_mut()
+    /// A holder has gone. Returns the wants that nobody offers any more.
+    pub fn remove_holder(&mut self, holder: &Holder) -> Vec<FolderPath> {
+        let held = self.all.iter_mut().filter_map(|(path, want)| {
+            (want.remove_holder(holder) && want.is_abandoned()).then(|| path.clone())
+        });
+        held.collect()
     }
 
     /// A holder has connected. It may have what the reverts need.
@@ -339,10 +351,7 @@ impl Wants {
         let Some((path, Want { stage: Stage::Ready, .. })) = self.all.get_key_value(path) else {
             return;
         };
-        let path = path.clone();
-        self.index(&path, false);
-        self.all.entry(path.clone()).and_modify(|want| want.fresh = true);
-        self.index(&path, true);
+        self.update(&path.clone(), |want| want.fresh = true);
     }
 
     /// How the parts of a want are requested.
@@ -354,17 +363,7 @@ impl Wants {
     }
 
     pub fn set_stage(&mut self, path: &FolderPath, stage: Stage) {
-        self.index(path, false);
-        if let Some(want) = self.all.get_mut(path) {
-            want.stage = stage;
-        }
-        self.index(path, true);
-    }
-
-    /// Follows a change of the parts that a want has yet to request.
-    pub fn reindex(&mut self, path: &FolderPath) {
-        self.index(path, false);
-        self.index(path, true);
+        self.update(path, |want| want.stage = stage);
     }
 
     /// Adds a want to the index of its stage, or removes it from there.
@@ -430,6 +429,11 @@ impl Wants {
         let why = "a file with the same content is being fetched".into();
         self.set_stage(path, Stage::Waiting { until, why, passing: true });
         true
+    }
+
+    pub fn follow_repositories(&mut self, git: &GitDirs) {
+        let wanted = self.all.iter().map(|(path, want)| (&**path, &want.entry.kind));
+        self.arrivals.follow(git, wanted);
     }
 
     /// Lets a change of a git repository wait for those that precede it. Returns whether it does.

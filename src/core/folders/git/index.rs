@@ -138,16 +138,30 @@ pub fn stage_the_same(one: &[u8], other: &[u8]) -> bool {
     GitIndex::parse(one).is_some_and(|one| Some(one) == GitIndex::parse(other))
 }
 
-/// Whether this is the content of the file with this id.
-pub fn is_blob(id: &[u8], content: &[u8]) -> bool {
-    let mut hash = digest::Context::new(if id.len() == HASH_BYTES[0] {
-        &digest::SHA1_FOR_LEGACY_USE_ONLY
-    } else {
-        &digest::SHA256
-    });
-    hash.update(format!("blob {}\0", content.len()).as_bytes());
-    hash.update(content);
-    hash.finish().as_ref() == id
+/// Finds the ids that git gives a file, in both formats.
+pub struct BlobIds([digest::Context; 2]);
+
+impl BlobIds {
+    pub fn new(bytes: u64) -> BlobIds {
+        let mut ids =
+            BlobIds([&digest::SHA1_FOR_LEGACY_USE_ONLY, &digest::SHA256].map(digest::Context::new));
+        ids.update(format!("blob {bytes}\0").as_bytes());
+        ids
+    }
+
+    pub fn of(content: &[u8]) -> [Vec<u8>; 2] {
+        let mut ids = BlobIds::new(content.len() as u64);
+        ids.update(content);
+        ids.finish()
+    }
+
+    pub fn update(&mut self, part: &[u8]) {
+        self.0.iter_mut().for_each(|hash| hash.update(part));
+    }
+
+    pub fn finish(self) -> [Vec<u8>; 2] {
+        self.0.map(|hash| hash.finish().as_ref().to_vec())
+    }
 }
 
 fn number(rest: &mut &[u8]) -> Option<u32> {

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kith_mesh::Time;
 
-use super::{Class, GitFile};
+use super::{Class, GitDirs, GitFile};
 use crate::Holder;
 use crate::entry::Kind;
-use crate::index::FolderPath;
+use crate::index::{FolderPath, join};
 use crate::scan::Found;
 use crate::schedule::Schedule;
 
@@ -28,8 +28,8 @@ pub(crate) enum Phase {
 
 impl Phase {
     /// The repository and the phase of a change; none if its order does not matter.
-    pub fn of<'a>(path: &'a str, kind: &Kind) -> Option<(&'a str, Phase)> {
-        let file = GitFile::of(path)?;
+    pub fn of<'a>(git: &GitDirs, path: &'a str, kind: &Kind) -> Option<(&'a str, Phase)> {
+        let file = git.file(path)?;
         let phase = match (file.class, kind) {
             (_, Kind::Directory) => return None,
             (Class::Object | Class::Table, Kind::Deleted) => Phase::DeletedObjects,
@@ -38,13 +38,15 @@ impl Phase {
             (Class::Reference | Class::Index | Class::Bookkeeping, _) => Phase::References,
             _ => return None,
         };
-        Some((file.repository, phase))
+        Some((file.common(), phase))
     }
 }
 
 /// Holds members' changes back until the earlier phases are on this disk.
 #[derive(Debug, Default)]
 pub(crate) struct Arrivals {
+    /// The repositories by which the changes were counted.
+    git: GitDirs,
     /// Number of wanted changes.
     open: BTreeMap<(FolderPath, Phase), usize>,
     waiting: BTreeMap<(FolderPath, Phase, Holder), BTreeSet<FolderPath>>,
@@ -55,12 +57,21 @@ pub(crate) struct Arrivals {
 }
 
 impl Arrivals {
+    /// Follows the repositories of the folder. `wanted`: all changes that were counted.
+    pub fn follow<'a>(&mut self, git: &GitDirs, wanted: impl Iterator<Item = (&'a str, &'a Kind)>) {
+        if self.git != *git {
+            self.git = git.clone();
+            self.open.clear();
+            wanted.for_each(|(path, kind)| self.count(path, kind, true));
+        }
+    }
+
     /// Counts a change that begins or ceases to be wanted.
     pub fn count(&mut self, path: &str, kind: &Kind, begins: bool) {
         if !begins {
             self.unmergeable.remove(path);
         }
-        let Some((repository, phase)) = Phase::of(path, kind) else { return };
+        let Some((repository, phase)) = Phase::of(&self.git, path, kind) else { return };
         let key = (repository.into(), phase);
         let before = self.open.remove(&key).unwrap_or(0);
         let count = if begins { before + 1 } else { before.saturating_sub(1) };
@@ -76,7 +87,7 @@ impl Arrivals {
     pub fn is_split(&self, repository: &str) -> bool {
         self.unmergeable
             .iter()
-            .filter_map(|path| GitFile::of(path))
+            .filter_map(|path| self.git.file(path))
             .any(|file| file.repository == repository)
     }
 
@@ -89,9 +100,11 @@ impl Arrivals {
 
     /// Lets a change wait if it is too early. Returns whether it does.
     pub fn holds(&mut self, path: &FolderPath, kind: &Kind, holder: Holder) -> bool {
-        let held_back = GitFile::of(path).filter(|file| self.is_split(file.repository));
-        let phase =
-            Phase::of(path, kind).or(held_back.map(|file| (file.repository, Phase::References)));
+        let is_split = |file: &GitFile| self.is_split(file.repository);
+        let held_back = self.git.file(path).filter(is_split);
+        let phase = Phase::of(&self.git, path, kind)
+            .filter(|(_, phase)| held_back.is_none() || *phase == Phase::Objects)
+            .or(held_back.map(|file| (file.repository, Phase::References)));
         let Some((repository, phase)) = phase.filter(|_| !self.unmergeable.contains(path)) else {
             return false;
         };
@@ -128,14 +141,14 @@ struct Rounds {
 
 impl Departures {
     /// Keeps a finding if it has to wait, and returns it otherwise.
-    pub fn hold(&mut self, found: Found) -> Option<Found> {
+    pub fn hold(&mut self, git: &GitDirs, found: Found) -> Option<Found> {
         let kind = found.now.as_ref().map_or(&Kind::Deleted, |(seen, _)| &seen.kind);
         let Some((repository, _)) =
-            Phase::of(&found.path, kind).filter(|(_, phase)| *phase != Phase::Objects)
+            Phase::of(git, &found.path, kind).filter(|(_, phase)| *phase != Phase::Objects)
         else {
             return Some(found);
         };
-        let rounds = self.0.entry(format!("{repository}/objects").into()).or_default();
+        let rounds = self.0.entry(join(repository, "objects").into()).or_default();
         rounds.next.insert(found.path.clone(), found);
         None
     }

@@ -55,6 +55,19 @@ impl PackedRefs {
         }
         (text.len() > header).then_some(text)
     }
+
+    /// The text in which a reference has the value of this file, or is gone. None if the file names
+    /// no object. There is no header, which would promise that all tags are followed by their commits.
+    pub fn with(&self, name: &[u8], file: Option<&[u8]>) -> Option<Vec<u8>> {
+        let others = self.lines.iter().filter(|(other, _)| ***other != *name);
+        let mut text =
+            Vec::from_iter(others.flat_map(|(_, line)| &self.text[line.clone()]).copied());
+        if let Some(file) = file {
+            let id = id_at(file).filter(|id| file[id.len()..] == *b"\n")?;
+            text.extend([id, b" ", name, b"\n"].concat());
+        }
+        Some(text)
+    }
 }
 
 /// The id of an object with which a text begins.

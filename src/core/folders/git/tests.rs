@@ -1,14 +1,21 @@
 use proptest::prelude::*;
 
 use super::Class::*;
-use super::config::{has_unknown_format, linked_repository};
+use super::config::{has_unknown_format, is_mirror, is_of_repository, resolve};
 use super::pack::{HEADER_BYTES, PackIds};
 use super::references::{PackedRefs, last_logged_ns};
 use super::*;
 
+fn dirs() -> GitDirs {
+    GitDirs { unnamed: ["".into(), "srv/app".into()].into(), mirrors: ["m.git".into()].into() }
+}
+
 #[test]
 fn a_file_has_the_same_class_in_every_kind_of_repository() {
     for repository in [
+        "",
+        "srv/app",
+        ".git/modules/packages/worktrees",
         ".git",
         "a.git/.git",
         "bare.git",
@@ -41,17 +48,29 @@ fn a_file_has_the_same_class_in_every_kind_of_repository() {
             ("description", Plain),
             ("reftable/0x1-0x2-a.ref", Table),
             ("reftable/tables.list", TableList),
-            ("worktrees/b/index", WorkTree),
-            ("worktrees/b/gitdir", WorkTree),
         ] {
-            let path = format!("{repository}/{name}");
-            assert_eq!(GitFile::of(&path), Some(GitFile { repository, name, class }));
+            let path = join(repository, name);
+            assert_eq!(dirs().file(&path), Some(GitFile { repository, name, class, record: None }));
         }
     }
-    assert!(is_local(".git/worktrees/b/modules/lib/index"));
-    assert!(is_local("bare.git/worktrees/b/modules/lib/objects/12/3456"));
-    assert!(!is_local("bare.git/worktrees/b/modules/lib/main.c"));
-    assert_eq!(GitFile::of(".github/index"), None);
+    assert_eq!(GitDirs::default().file(".github/index"), None);
+    assert_eq!(dirs().class_of("m.git/refs/heads/main"), Some(Bookkeeping));
+}
+
+#[test]
+fn the_record_of_a_linked_work_tree_is_a_repository_that_uses_the_objects_of_another() {
+    for common in [".git", "bare.git", "", ".git/modules/lib"] {
+        let record = join(common, "worktrees/b");
+        for (name, class) in [("index", Index), ("gitdir", Plain), ("locked", Cache)] {
+            let path = join(&record, name);
+            let file = dirs().file(&path).unwrap();
+            assert_eq!((file.class, file.common(), file.record), (class, common, Some(&*record)));
+        }
+    }
+    let file = dirs().file("bare.git/worktrees/b/modules/lib/objects/12/3456").unwrap();
+    assert_eq!((file.class, file.common()), (Object, "bare.git/worktrees/b/modules/lib"));
+    assert_eq!(file.record, Some("bare.git/worktrees/b"));
+    assert_eq!(dirs().file("bare.git/worktrees/b/modules/lib/main.c").unwrap().record, None);
 }
 
 #[test]
@@ -63,7 +82,7 @@ fn the_users_files_in_a_directory_named_like_a_bare_repository_are_plain() {
         "worktrees/fix/main.c",
         "modules/a/index",
     ] {
-        assert_eq!(class_of(&format!("project.git/{name}")), Some(Plain), "{name}");
+        assert_eq!(dirs().class_of(&format!("project.git/{name}")), Some(Plain), "{name}");
     }
 }
 
@@ -77,6 +96,9 @@ fn packed_references_are_read_whole_or_not_at_all() {
     assert_eq!(Vec::from_iter(packed.names(b"refs/heads/")), [b"refs/heads/a"]);
     assert_eq!(packed.without(|name| name == b"refs/tags/b"), Some(branch.into()));
     assert_eq!(packed.without(|_| true), None);
+    let replaced = packed.with(b"refs/tags/b", Some(format!("{id}\n").as_bytes()));
+    assert_eq!(replaced, Some(format!("{id} refs/heads/a\n{id} refs/tags/b\n").into()));
+    assert_eq!(packed.with(b"refs/heads/a", Some(b"ref: refs/heads/b\n")), None);
     for end in 1..text.len() {
         assert_eq!(PackedRefs::parse(text[..end].into()).is_some(), text[..end].ends_with('\n'));
     }
@@ -96,20 +118,18 @@ fn unknown_formats_and_linked_repositories_are_found() {
     ] {
         assert_eq!(has_unknown_format(config), is_unknown, "{config}");
     }
-    assert_eq!(
-        linked_repository("a/b", "gitdir: ../.git/modules/b\n").unwrap(),
-        "a/.git/modules/b"
+    assert!(
+        is_of_repository("[core]\n\trepositoryFormatVersion = 0") && !is_of_repository("[core]")
     );
-    assert_eq!(
-        linked_repository("", "gitdir: ../b").or(linked_repository("a", "gitdir: /b")),
-        None
-    );
+    assert!(is_mirror("[remote \"a\"]\nfetch = +refs/*:refs/*") && !is_mirror("fetch = +refs/a:b"));
+    assert_eq!(resolve("a/b", "../.git/modules/b").unwrap(), "a/.git/modules/b");
+    assert_eq!(resolve("", "../b").or(resolve("a", "/b")).or(resolve("a", "C:/b")), None);
 }
 
 proptest! {
     #[test]
     fn any_path_is_split_at_a_slash(path in "((.git|a.git|modules|worktrees|refs|é)/){0,6}x") {
-        if let Some(file) = GitFile::of(&path) {
+        if let Some(file) = dirs().file(&path) {
             prop_assert_eq!(&file.sibling(file.name), &path);
         }
     }
@@ -139,9 +159,9 @@ proptest! {
 #[test]
 fn only_the_logs_of_references_count_as_logs() {
     for path in [".git/logs/HEAD", "a.git/logs/refs/stash", ".git/modules/m/logs/refs/heads/a"] {
-        assert!(is_log(path), "{path}");
+        assert!(GitDirs::default().is_log(path), "{path}");
     }
     for path in ["logs/HEAD", "a.git/logs/app.log", ".git/refs/heads/logs/a", ".git/HEAD"] {
-        assert!(!is_log(path), "{path}");
+        assert!(!GitDirs::default().is_log(path), "{path}");
     }
 }

@@ -31,6 +31,7 @@ fn browsing_frames_keep_their_bytes() {
     let page =
         ListingPage { items, more: true, total: extent, exists: true, coverage: Coverage::Local };
     let size = FolderSize { files: 1, bytes: 2, is_whole: true };
+    let choice = kith_folders::state::GitignoreChoice { at_ms: 5, applies: true };
     let link = Kind::Link { target: text("c") };
     check_frames(
         "browsing",
@@ -43,6 +44,7 @@ fn browsing_frames_keep_their_bytes() {
             ("page", reply(Reply::Page(page))),
             ("held", reply(Reply::Copies(list([Held::Copy, Held::Nothing])))),
             ("size", FolderFrame::OfferSize { folder, size }),
+            ("gitignore", FolderFrame::Gitignore { folder, choice }),
         ],
     );
 }

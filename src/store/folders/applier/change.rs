@@ -9,7 +9,7 @@ use std::sync::Arc;
 use kith_folders::entry::Kind;
 use kith_folders::event::Apply;
 use kith_folders::filter::RULES_FILE;
-use kith_folders::git::{Class, class_of, is_in_git, is_index};
+use kith_folders::git::{Class, is_in_git};
 use kith_folders::index::is_within;
 use kith_folders::original_of;
 use kith_folders::sqlite::{Soundness, database_of};
@@ -39,6 +39,9 @@ impl Applier<'_> {
             return self.export(planned, directory, path).map(|()| Done::default());
         }
         self.admit(change)?;
+        if let Some(done) = self.apply_packed(planned)? {
+            return Ok(done);
+        }
         if self.git.is_already_packed(self.site, change)? {
             return Ok(Done { stamp: change.known, ..Done::default() });
         }
@@ -52,6 +55,7 @@ impl Applier<'_> {
                 Err(Failure::Changed)
             };
         };
+        self.lock_record(change, None)?;
         super::foreign::make_way(self.site, &place, change)?;
         if is_companion(&place.dir, &change.path)? && (kind.has_content() || change.known.is_some())
         {
@@ -65,7 +69,7 @@ impl Applier<'_> {
         let _locks = self.git.lock(&self.root, change, &place)?;
         let here = self.check(change, &place, &name)?;
         if here.is_some_and(|meta| meta.is_file()) {
-            self.git.release_object(&self.root, change)?;
+            self.git.release(&self.root, change)?;
         }
         self.touched.insert(above.to_owned());
         match (here, kind) {
@@ -214,11 +218,16 @@ impl Applier<'_> {
         let new_name = location.name(planned);
         let mut displaced = None;
         let placed = (|| {
-            if let Some(content) = change.row.kind().content().filter(|_| is_index(&change.path)) {
+            if let Some(content) = change
+                .row
+                .kind()
+                .content()
+                .filter(|_| self.root.conditions.filter.git.is_index(&change.path))
+            {
                 git::index::remember(self.site, &dir.open_file(&new_name)?, content)?;
             }
             if change.row.kind().content().is_some()
-                && class_of(&change.path) == Some(Class::TableList)
+                && self.root.conditions.filter.git.class_of(&change.path) == Some(Class::TableList)
                 && !git::reftable::has_all(&place.dir, &dir.open_file(&new_name)?)?
             {
                 return Err(Failure::Changed);
@@ -321,7 +330,7 @@ impl Applier<'_> {
         done: &mut Done,
     ) -> io::Result<()> {
         let is_needless = change.keep.is_some()
-            && is_index(&change.path)
+            && self.root.conditions.filter.git.is_index(&change.path)
             && meta.is_file()
             && git::index::is_like_current(&dir.open_file(name)?, &place.dir)?;
         let keep = change.keep.as_ref().filter(|_| !is_needless);
@@ -341,7 +350,7 @@ impl Applier<'_> {
             return surface((dir, name, meta), place, &change.path);
         }
         let mut meta = *meta;
-        if is_index(&change.path) {
+        if self.root.conditions.filter.git.is_index(&change.path) {
             git::index::undo_refresh(self.site, change, dir, name)?;
             meta = dir.stat(name)?;
         }

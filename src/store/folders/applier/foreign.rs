@@ -5,7 +5,6 @@ use std::io;
 
 use kith_folders::entry::Entry;
 use kith_folders::event::Apply;
-use kith_folders::git;
 use kith_folders::sqlite::{database_of, may_be_database};
 use kith_os::{Meta, unless_gone};
 use kith_pieces::names::real;
@@ -33,7 +32,7 @@ fn foreign(site: &Site, place: &Place, path: &str) -> io::Result<Option<Meta>> {
     let Some(me) = site.shared.me.get() else { return Ok(None) };
     // What was there when the folder was added has no author. A copy of litter may be the user's
     // own.
-    let may_be_own = !git::is_temporary(path) && database_of(path).is_none();
+    let may_be_own = !site.git().is_temporary(path) && database_of(path).is_none();
     let is_own = |entry: &Entry| entry.version.is_by(me).unwrap_or(may_be_own);
     let Some(entry) = entry_of(site, path)?.filter(|entry| !is_own(entry)) else { return Ok(None) };
     let meta = unless_gone(place.dir.stat(&real(split(path).1)))?;

@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind};
 
 use kith_folders::entry::{Entry, Kind};
 use kith_folders::event::Apply;
-use kith_folders::git::{GitFile, is_index};
+use kith_folders::git::GitFile;
 use kith_folders::history::Fate;
 use kith_folders::index::{Row, Stamp};
 use kith_os::{Dir, unless_gone};
@@ -212,7 +212,7 @@ impl Applier<'_> {
             row.entry != change.row.entry || row.local_change != change.row.local_change
         });
         // A reference that was packed has got a file for the change, and with it another stamp.
-        let is_loosened = GitFile::of(&change.path).is_some_and(GitFile::may_be_packed)
+        let is_loosened = self.site.git().file(&change.path).is_some_and(GitFile::may_be_packed)
             && row.as_ref().is_some_and(|row| {
                 row.kind().is_like(&change.old)
                     && row.entry.version.partial_cmp(&change.row.entry.version)
@@ -236,7 +236,7 @@ impl Applier<'_> {
             });
         };
         let is_refreshed = match change.row.kind().content() {
-            Some(content) if meta.is_file() && is_index(&change.path) => {
+            Some(content) if meta.is_file() && self.site.git().is_index(&change.path) => {
                 git::index::is_refreshed(self.site, &place.dir.open_file(&name)?, content)?
             }
             _ => false,
@@ -332,7 +332,7 @@ impl Applier<'_> {
         }
         // An index has left its path under git's lock, and git never writes to it in place. So it
         // can differ only by an earlier refresh.
-        let is_old = is(&change.old) || meta.is_file() && is_index(&change.path);
+        let is_old = is(&change.old) || meta.is_file() && self.site.git().is_index(&change.path);
         let (above, own_name) = split(&change.path);
         // If its directory has become a file, it goes to the root.
         let place = &unless_gone(self.root.make_place(above, |_, _| {}))?

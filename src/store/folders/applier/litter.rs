@@ -4,7 +4,7 @@
 use std::io;
 
 use kith_folders::filter::is_cache;
-use kith_folders::git::{Class, GitFile};
+use kith_folders::git::Class;
 use kith_folders::index::is_within;
 use kith_os::Dir;
 use kith_pieces::names::portable;
@@ -26,7 +26,7 @@ pub(super) fn sweep(root: &Root, path: &str) -> io::Result<bool> {
     let is_disposable = |name: &Vec<u8>| {
         str::from_utf8(name).is_ok_and(|name| {
             let path = format!("{path}/{name}");
-            let is_git_cache = GitFile::of(&path).is_some_and(|file| match file.class {
+            let is_git_cache = filter.git.file(&path).is_some_and(|file| match file.class {
                 Class::PackedReferences => packed::all(root.site, file.repository)
                     .is_ok_and(|all| all.names(b"").next().is_none()),
                 class => class == Class::Cache,

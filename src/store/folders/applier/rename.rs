@@ -75,6 +75,7 @@ impl Applier<'_> {
         };
         let _locks = self.git.lock(&self.root, deletion, &route.from)?;
         self.git.check_unpacked(self.site, new)?;
+        self.lock_record(new, Some(&deletion.path))?;
         let mut meta = route.from.dir.stat(&old_name)?;
         let is_provisional = Some(provisional(stamp(&meta))) == deletion.known;
         let mut is_known = is_provisional || Some(stamp(&meta)) == deletion.known;
@@ -108,7 +109,6 @@ impl Applier<'_> {
             route.to.dir.stat(&new_name).ok().filter(|now| is_known && now.inode == meta.inode);
         let stamp = stamp_of_placed(&meta, placed);
         let stamp = Some(if is_provisional { provisional(stamp) } else { stamp });
-        super::git::follow_rename(deletion, new, &route);
         route.renames += 1;
         self.route = Some(route);
         Ok([Done { moved: true, ..Done::default() }, Done { stamp, ..Done::default() }])

@@ -8,7 +8,7 @@ use std::io;
 
 use kith_folders::entry::Kind;
 use kith_folders::event::Apply;
-use kith_folders::git::GitFile;
+use kith_folders::git::{GitDirs, GitFile};
 use kith_folders::index::{Stamp, above, is_within};
 use kith_folders::sqlite::may_be_database;
 use kith_os::unless_gone;
@@ -36,11 +36,16 @@ fn below<'a>(path: &'a str, directory: &str) -> Option<&'a str> {
 }
 
 /// The file and its stamp, if two changes move it from one directory to the same place in another.
-fn moved_file<'a>(pair: &'a [Planned; 2], from: &str, to: &str) -> Option<(&'a str, Stamp)> {
+fn moved_file<'a>(
+    git: &GitDirs,
+    pair: &'a [Planned; 2],
+    from: &str,
+    to: &str,
+) -> Option<(&'a str, Stamp)> {
     let [deletion, new] = pair.each_ref().map(|planned| &planned.change);
     let file = below(&deletion.path, from).filter(|file| below(&new.path, to) == Some(file))?;
     let is_plain = !may_be_database(deletion.old.bytes())
-        && !GitFile::of(&deletion.path).is_some_and(GitFile::has_lock);
+        && !git.file(&deletion.path).is_some_and(GitFile::has_lock);
     Some((file, deletion.known.filter(|_| is_plain && is_move(deletion, new))?))
 }
 
@@ -63,7 +68,10 @@ impl<'a> Subtrees<'a> {
             if is_within(to, from) || self.staying.contains(from) {
                 continue;
             }
-            let files = Vec::from_iter(pairs.iter().map_while(|pair| moved_file(pair, from, to)));
+            let files =
+                Vec::from_iter(pairs.iter().map_while(|pair| {
+                    moved_file(&applier.root.conditions.filter.git, pair, from, to)
+                }));
             let changes = self.batch[position..][..2 * files.len()].iter().map(|one| &one.change);
             let renamed = if files.is_empty() {
                 Ok(false)

@@ -11,8 +11,8 @@ use std::io;
 use data_encoding::HEXLOWER;
 use kith_folders::entry::Entry;
 use kith_folders::git::references::named_objects;
-use kith_folders::git::{Class, GitFile, class_of, listed_class};
-use kith_folders::index::Row;
+use kith_folders::git::{Class, GitFile, listed_class};
+use kith_folders::index::{Row, join};
 use kith_os::unless_gone;
 use kith_pieces::names::{portable, portable_path};
 
@@ -21,7 +21,7 @@ use super::super::root::Root;
 use super::super::site::Site;
 use super::super::stamp::stamp;
 use super::objects::Objects;
-use super::{index, packed, read, reftable, row};
+use super::{content_of, index, packed, read, reftable, row};
 use crate::pieces::place::split;
 
 /// The ids from which git reaches all that it needs; none if they cannot be read.
@@ -86,7 +86,10 @@ impl Collections {
         for directory in ["objects/info", "objects/pack"].map(|name| object.sibling(name)) {
             let Some(place) = unless_gone(root.place(&directory))? else { continue };
             for name in place.dir.list()? {
-                if class_of(&format!("{directory}/{}", String::from_utf8_lossy(&name)))
+                if root
+                    .site
+                    .git()
+                    .class_of(&format!("{directory}/{}", String::from_utf8_lossy(&name)))
                     == Some(Class::Cache)
                 {
                     unless_gone(remove_tree(&place.dir, &name, 1))?;
@@ -151,8 +154,8 @@ fn tips(root: &Root, repository: &str, device: &str) -> io::Result<Tips> {
         for name in place.dir.list()? {
             let Some(meta) = unless_gone(place.dir.stat(&name))? else { continue };
             let Ok(name) = portable(&name) else { return Ok(None) };
-            let path = format!("{directory}/{name}");
-            let name = &path[repository.len() + 1..];
+            let path = join(&directory, &name);
+            let name = path[repository.len()..].trim_start_matches('/');
             let linked = name.strip_prefix("worktrees/").and_then(|rest| rest.split_once('/'));
             let name = linked.map_or(name, |(_, name)| name);
             let is_searched =
@@ -181,10 +184,10 @@ fn tips(root: &Root, repository: &str, device: &str) -> io::Result<Tips> {
     }
     let all = packed::all(site, repository)?;
     for name in all.names(b"") {
-        let path = format!("{repository}/{}", portable_path(name).unwrap_or_default());
+        let path = join(repository, &portable_path(name).unwrap_or_default());
         let value = all.value(name).unwrap_or_default();
         let theirs = published_by(site, &path, device)?.and_then(|row| row.entry.kind.content());
-        if !loose.contains(&path) && theirs != Some(packed::content_of(&value)) {
+        if !loose.contains(&path) && theirs != Some(content_of(&value)) {
             tips.extend(named_objects(&value));
         }
     }

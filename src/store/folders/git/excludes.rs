@@ -5,8 +5,7 @@ use std::io;
 
 use kith_folders::OWN_DIRECTORY;
 use kith_folders::git::GIT;
-use kith_folders::git::config::linked_repository;
-use kith_folders::index::above;
+use kith_folders::index::join;
 use kith_os::lease::{Lease, Tolerate, Use};
 use kith_os::{Open, unless_gone};
 
@@ -18,17 +17,8 @@ const EXCLUDE: &[u8] = b"exclude";
 
 /// Makes git ignore a conflict copy, if that is in a work tree.
 pub(in crate::folders) fn hide_conflict_copy(site: &Site, path: &str) -> io::Result<()> {
-    for top in above(path).chain([""]) {
-        let git = if top.is_empty() { GIT.to_owned() } else { format!("{top}/{GIT}") };
-        let repository = match site.stat(&git)? {
-            None => continue,
-            Some(meta) if meta.is_file() => super::read(site, &git)?
-                .and_then(|text| linked_repository(top, str::from_utf8(&text).ok()?)),
-            Some(_) => Some(git),
-        };
-        return repository.map_or(Ok(()), |it| add(site, &it, CONFLICT_COPIES).map(drop));
-    }
-    Ok(())
+    let repository = super::work_trees::excluding(site, path)?;
+    repository.map_or(Ok(()), |(_, repository)| add(site, &repository, CONFLICT_COPIES).map(drop))
 }
 
 /// Keeps `git clean -xdf` away from the history of a folder that is a work tree. That command spares
@@ -47,7 +37,7 @@ pub(in crate::folders) fn shield_own_directory(site: &Site) -> io::Result<()> {
 /// Returns whether the repository has the line now. Every device adds the same bytes, so they do
 /// not conflict.
 fn add(site: &Site, repository: &str, line: &str) -> io::Result<bool> {
-    let path = format!("{repository}/info");
+    let path = join(repository, "info");
     let info = unless_gone(descend(site.open_root()?, &path, None))?;
     let file =
         info.as_ref().map(|info| unless_gone(info.open_file(EXCLUDE))).transpose()?.flatten();
@@ -59,7 +49,7 @@ fn add(site: &Site, repository: &str, line: &str) -> io::Result<bool> {
     let notifies = site.abilities.lock().is_some_and(|(_, abilities)| abilities.notifies);
     if site.folder.receive_only
         || !site.folder.key.writes()
-        || site.stat(&format!("{repository}/config"))?.is_none()
+        || site.stat(&join(repository, "config"))?.is_none()
         || notifies && file.as_ref().is_some_and(is_busy)
     {
         return Ok(false);

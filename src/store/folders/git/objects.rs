@@ -5,6 +5,7 @@ use std::io;
 
 use data_encoding::HEXLOWER;
 use kith_folders::git::pack::{HEADER_BYTES, PackIds};
+use kith_folders::index::join;
 use kith_os::{Dir, unless_gone};
 
 use super::super::site::{Site, descend};
@@ -30,7 +31,7 @@ fn read_ids(dir: &Dir, name: &[u8]) -> io::Result<Option<PackIds>> {
 
 impl Objects {
     pub fn read(site: &Site, repository: &str) -> io::Result<Objects> {
-        let dir = descend(site.open_root()?, &format!("{repository}/objects"), None)?;
+        let dir = descend(site.open_root()?, &join(repository, "objects"), None)?;
         let mut packs = BTreeMap::new();
         if let Some(dir) = unless_gone(dir.child(b"pack"))? {
             for name in dir.list()? {

@@ -2,26 +2,24 @@
 //! that it would otherwise be, and gets that file only when it is about to be changed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, ErrorKind};
+use std::io;
 use std::sync::Arc;
 
-use kith_folders::entry::{Content, Kind};
-use kith_folders::filter::TEMPORARY_PREFIX;
+use kith_folders::entry::Kind;
 use kith_folders::git::references::{PackedRefs, last_logged_ns};
 use kith_folders::git::{GitFile, PACKED_REFS};
-use kith_folders::index::{Row, Seen, Stamp, fnv1a};
-use kith_os::{File, rename, unless_gone};
+use kith_folders::index::{Row, Seen, Stamp, above, fnv1a, join};
+use kith_os::{File, unless_gone};
 use kith_pieces::names::{real, real_path};
 use parking_lot::Mutex;
-use sha2::{Digest, Sha256};
 
 use super::super::created::create_whole;
-use super::super::root::{Place, Root};
+use super::super::root::{CASE_CLASH, Root};
 use super::super::site::Site;
 use super::super::sources::open_live;
 use super::super::stamp::{stamp, unsettled};
 use super::lock::Lock;
-use super::{read, read_all, row};
+use super::{content_of, read, read_all, rewrite, row};
 use crate::pieces::place::split;
 
 /// The last line of a log is looked for in this many bytes.
@@ -33,7 +31,7 @@ pub struct LastPacked(Mutex<Option<(String, Stamp, Arc<PackedRefs>)>>);
 
 /// The packed references of a repository.
 pub fn all(site: &Site, repository: &str) -> io::Result<Arc<PackedRefs>> {
-    let path = format!("{repository}/{PACKED_REFS}");
+    let path = join(repository, PACKED_REFS);
     let Some(file) = unless_gone(open_live(site, &path))? else { return Ok(Arc::default()) };
     let meta = file.meta()?;
     let mut last = site.packed.0.lock();
@@ -51,17 +49,10 @@ pub fn all(site: &Site, repository: &str) -> io::Result<Arc<PackedRefs>> {
 
 /// The packed value of a path. It counts only if the path was found missing before this call.
 pub fn value(site: &Site, path: &str) -> io::Result<Option<Vec<u8>>> {
-    let Some(file) = GitFile::of(path).filter(|file| file.may_be_packed()) else { return Ok(None) };
+    let Some(file) = site.git().file(path).filter(|file| file.may_be_packed()) else {
+        return Ok(None);
+    };
     Ok(all(site, file.repository)?.value(&real_path(file.name)))
-}
-
-pub fn content_of(value: &[u8]) -> Content {
-    Content { bytes: value.len() as u64, hash: Sha256::digest(value).into() }
-}
-
-/// The packed value of a path, if it has this content.
-pub fn value_with(site: &Site, path: &str, content: Content) -> io::Result<Option<Vec<u8>>> {
-    Ok(value(site, path)?.filter(|value| content_of(value) == content))
 }
 
 /// Whether a path is packed with the content of this file.
@@ -72,7 +63,7 @@ pub fn has(site: &Site, path: &str, kind: &Kind) -> io::Result<bool> {
 /// Whether a directory has packed references, and so is not empty.
 pub fn fills(site: &Site, directory: &str) -> io::Result<bool> {
     let inside = format!("{directory}/");
-    let Some(file) = GitFile::of(&inside).filter(|file| file.may_be_packed()) else {
+    let Some(file) = site.git().file(&inside).filter(|file| file.may_be_packed()) else {
         return Ok(false);
     };
     Ok(all(site, file.repository)?.names(&real_path(file.name)).next().is_some())
@@ -80,7 +71,9 @@ pub fn fills(site: &Site, directory: &str) -> io::Result<bool> {
 
 /// What a scan sees of a path without a file. Packing changes neither its date nor its stamp.
 pub fn seen(site: &Site, path: &str, row: Option<&Row>) -> io::Result<Option<(Seen, Stamp)>> {
-    let Some((value, file)) = value(site, path)?.zip(GitFile::of(path)) else { return Ok(None) };
+    let Some((value, file)) = value(site, path)?.zip(site.git().file(path)) else {
+        return Ok(None);
+    };
     let content = content_of(&value);
     let own_stamp = Stamp(fnv1a(value.into_iter()));
     let known =
@@ -124,7 +117,9 @@ pub fn loosen<'a>(
 ) -> (BTreeMap<String, Stamp>, BTreeMap<String, io::Error>) {
     let mut repositories: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     for leaving in files.filter(|one| one.kind.has_content()) {
-        if let Some(file) = GitFile::of(leaving.path).filter(|file| file.may_be_packed()) {
+        if let Some(file) =
+            root.conditions.filter.git.file(leaving.path).filter(|file| file.may_be_packed())
+        {
             repositories.entry(file.repository).or_default().push((file.name, leaving));
         }
     }
@@ -196,21 +191,35 @@ fn loosen_in(
     }
     directories.into_iter().try_for_each(|path| root.place(path)?.dir.sync())?;
     match packed.without(|name| removed.contains(name)) {
-        Some(text) => replace(site, &git, |file| write(file, &text))?,
+        Some(text) => rewrite(site, (&git, PACKED_REFS), &text, None)?,
         None => git.dir.remove_file(PACKED_REFS.as_bytes())?,
     }
     git.dir.sync()
 }
 
-fn replace(site: &Site, git: &Place, fill: impl Fn(&File) -> io::Result<()>) -> io::Result<()> {
-    let name = format!("{TEMPORARY_PREFIX}{PACKED_REFS}");
-    unless_gone(git.dir.remove_file(name.as_bytes()))?;
-    if !create_whole(site, &git.dir, name.as_bytes(), fill)? {
-        return Err(ErrorKind::AlreadyExists.into());
+/// Whether a reference can have no file, because the disk takes its name for another that is there.
+pub fn clashes(root: &Root, path: &str) -> io::Result<bool> {
+    let git = &root.conditions.filter.git;
+    if root.top.abilities.case || !git.file(path).is_some_and(GitFile::may_be_packed) {
+        return Ok(false);
     }
-    if git.dir.exchange(name.as_bytes(), &git.dir, PACKED_REFS.as_bytes())? {
-        return git.dir.remove_file(name.as_bytes());
+    for path in above(path).rev().chain([path]) {
+        if root.locate(path)?.is_none() {
+            return Ok(root.site.stat(path)?.is_some());
+        }
     }
-    let directory = site.path(&git.path);
-    rename::replace(&directory.join(name), &directory.join(PACKED_REFS))
+    Ok(false)
+}
+
+/// Changes such a reference in `packed-refs` itself. Returns false unless it was as `old` says.
+pub fn set(root: &Root, file: GitFile, old: &Kind, new: Option<&[u8]>) -> io::Result<bool> {
+    let (site, git) = (root.site, root.place(file.repository)?);
+    let _lock = Lock::take(site, &git, PACKED_REFS.as_bytes())?;
+    let (packed, name) = (all(site, file.repository)?, real_path(file.name));
+    if packed.value(&name).map(|value| content_of(&value)) != old.content() {
+        return Ok(false);
+    }
+    let text = packed.with(&name, new).ok_or_else(|| io::Error::other(CASE_CLASH))?;
+    rewrite(site, (&git, PACKED_REFS), &text, None)?;
+    git.dir.sync().map(|()| true)
 }

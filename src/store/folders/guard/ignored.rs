@@ -65,7 +65,7 @@ impl Site {
     }
 
     /// Whether a program is writing a file. It may be saving a synced one under a temporary name.
-    fn is_unfinished(&self, path: &str, meta: &Meta) -> bool {
+    pub(super) fn is_unfinished(&self, path: &str, meta: &Meta) -> bool {
         meta.is_file()
             && age(meta.modified_ns()) < FINISHED_AFTER
             && self.abilities.lock().is_some_and(|(_, abilities)| abilities.notifies)
@@ -105,7 +105,7 @@ impl Site {
                 && self.has_synced(to, |_| true)?;
             let is_ignored = renamed.is_none() && filter.rules_out(to, meta.is_dir());
             found.extend((!is_restored && !is_ignored).then(|| to.to_owned()));
-        } else if meta.is_dir() && !filter.rules.is_alike_below(from, to) {
+        } else if meta.is_dir() && !filter.has_same_rules_below(from, to) {
             let own = renamed.is_none().then(|| filter.rules.renamed(from, to));
             let names = descend(self.open_root()?, to, None).and_then(|dir| dir.list());
             let names = match unless_gone(names) {

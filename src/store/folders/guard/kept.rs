@@ -1,6 +1,7 @@
 //! Keeps withheld and excluded files private when they, or directories above them, are renamed.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -27,6 +28,24 @@ fn within<'a>(paths: &'a BTreeSet<String>, path: &str) -> impl Iterator<Item = &
 }
 
 impl Site {
+    /// Keeps these paths private.
+    pub fn withhold_paths(&self, paths: &[String]) -> io::Result<()> {
+        self.withhold(&mut self.guard.lock(), paths)
+    }
+
+    pub(super) fn withhold(&self, guard: &mut Guard, paths: &[String]) -> io::Result<()> {
+        if paths.iter().all(|path| guard.saved.withheld.contains(path)) {
+            return Ok(());
+        } else if guard.saved.withheld.len() + paths.len() > WITHHELD_MAX {
+            return Err(io::Error::other("too many files would be private here"));
+        }
+        let withhold = |guard: &mut Guard| {
+            guard.saved.withheld.extend(paths.iter().cloned());
+            paths.iter().for_each(|path| self.mark(guard, path));
+        };
+        self.change_privacy(guard, withhold).map_err(io::Error::other)
+    }
+
     /// Whether a withheld or excluded path is at or below a path, or replaced rules apply there.
     pub(super) fn keeps_within(&self, guard: &Guard, path: &str) -> bool {
         within(&guard.saved.withheld, path).next().is_some()
@@ -38,9 +57,18 @@ impl Site {
     pub(super) fn needs_mark(&self, guard: &Guard, path: &str) -> bool {
         // Before the rules are read, any mark may belong to an ignored path.
         let is_ruled = |path: &String| {
-            guard.conditions.epoch == 0 || is_watched(&guard.conditions.filter, path)
+            guard.conditions.epoch == 0
+                || is_watched(&guard.conditions.filter, path)
+                || self.is_in_held_directory(guard, path)
         };
         guard.privacy.marks.within(path).any(is_ruled) || self.keeps_within(guard, path)
+    }
+
+    /// The same for a file, which is quicker to tell. A scan asks this for each.
+    fn may_need_mark(&self, guard: &Guard, path: &str) -> bool {
+        !guard.privacy.marks.of(path).is_empty()
+            || guard.saved.withheld.contains(path)
+            || self.options.lock().selection.excluded.contains(path)
     }
 
     /// Forgets the marks that are not needed any more.
@@ -104,9 +132,16 @@ impl Site {
     /// Recognises a path by its own mark, and notes its marks if it needs any.
     pub(super) fn follow(&self, guard: &mut Guard, path: &str, meta: &Meta) {
         let mut own = None;
-        if let Some(outer) = guard.outer_mark(path, meta)
+        let outer = guard.outer_mark(path, meta);
+        if matches!(outer, Some(Mark::Identity(..)))
+            && guard.privacy.marks.of(path).last() == outer.as_ref()
+        {
+            return;
+        }
+        if let Some(outer) = outer
             && (guard.privacy.marks.matching(outer).next().is_some()
-                || self.needs_mark(guard, path))
+                || (meta.is_dir() || self.may_need_mark(guard, path))
+                    && self.needs_mark(guard, path))
         {
             self.recognise(guard, (path, ""), *own.insert(self.with_content(path, outer)));
         }
@@ -149,6 +184,7 @@ impl Site {
         let names = Vec::from_iter(
             names.filter_map(|name| paths::shared(name.strip_prefix(&self.root).ok()?).ok()),
         );
+        names.first()?;
         let guard = &mut *self.guard.lock();
         let old =
             names.iter().find(|old| *old != path && !guard.privacy.marks.of(old).is_empty())?;
@@ -162,7 +198,13 @@ impl Site {
     }
 
     fn follow_rename(&self, guard: &mut Guard, from: &str, to: &str) {
-        let uncovered = self.uncovered(&guard.conditions.filter, from, to);
+        let filter = &guard.conditions.filter;
+        let uncovered = if self.is_in_held_directory(guard, from) && !filter.ignores(to, false) {
+            vec![to.to_owned()]
+        } else {
+            self.uncovered(filter, from, to)
+        };
+        self.move_marks_of_contents(guard, from, to);
         if !uncovered.is_empty() || self.keeps_within(guard, from) {
             guard.privacy_changed();
             guard.privacy.files.follow_rename(from, to);

@@ -10,12 +10,13 @@ use kith_folders::filter::{
     Filter, GIT_EXCLUDE_FILE, GIT_RULES_FILE, RULES_BYTES_MAX, RULES_FILE, RuleVersions,
     split_rules_path,
 };
-use kith_folders::git::GIT;
-use kith_folders::index::above;
+use kith_folders::git::{GIT, GitDirs, local};
+use kith_folders::index::{above, join};
 use kith_folders::scan::ScanConditions;
 use kith_os::{Dir, Meta, unless_gone};
 use kith_pieces::names::{check_path, portable_path, real};
 
+use super::super::git::read_all;
 use super::super::site::{Site, descend};
 use super::Guard;
 use super::kept::WITHHELD_MAX;
@@ -47,10 +48,6 @@ pub(in crate::folders) fn link_to_rules(target: &[u8]) -> Option<String> {
         .then_some(target)
 }
 
-pub(super) fn join(directory: &str, name: &str) -> String {
-    if directory.is_empty() { name.to_owned() } else { format!("{directory}/{name}") }
-}
-
 impl Site {
     /// The text of a rule file, and the path that it links to. `dir`: its directory.
     fn read_rules(&self, dir: &Dir, path: &str) -> io::Result<(Option<Vec<u8>>, Option<String>)> {
@@ -73,6 +70,9 @@ impl Site {
         };
         match file {
             Err(error) if error.kind() == ErrorKind::NotFound => Ok((None, target)),
+            file if split_rules_path(path).1 == GIT_EXCLUDE_FILE => {
+                Ok((Some(local::shared(&read_all(&file?)?)), target))
+            }
             file => Ok((Some(file?.read_at_most(RULES_BYTES_MAX + 1)?), target)),
         }
     }
@@ -139,21 +139,27 @@ impl Site {
         Ok(())
     }
 
-    /// Reads the rules of a directory. `dir`: none if it is gone.
+    /// Reads the rules of a directory. `dir`: none if it is gone. `may_be_git`: false if it has
+    /// neither a `.git` nor a `HEAD`.
     pub fn observe_rules(
         &self,
         dir: Option<&Dir>,
         directory: &str,
+        may_be_git: bool,
     ) -> io::Result<Arc<ScanConditions>> {
         let guard = &mut *self.guard.lock();
         let follows_git = guard.privacy.ignoring.gitignore;
         let mut info = None;
-        if let Some(dir) = dir.filter(|_| follows_git)
-            && let Some(git) = unless_gone(dir.stat(GIT.as_bytes()))?
-        {
-            guard.tracked.add_work_tree(directory);
-            if git.is_dir() {
-                info = unless_gone(dir.child(GIT.as_bytes()).and_then(|git| git.child(b"info")))?;
+        if let Some(dir) = dir.filter(|_| may_be_git) {
+            if unless_gone(dir.stat(b"HEAD"))?.is_some() {
+                self.observe_repository(guard, directory)?;
+            }
+            if let Some(git) = unless_gone(dir.stat(GIT.as_bytes()))? {
+                guard.tracked.add_work_tree(directory);
+                if git.is_dir() && follows_git {
+                    let git = dir.child(GIT.as_bytes());
+                    info = unless_gone(git.and_then(|git| git.child(b"info")))?;
+                }
             }
         }
         let mut observe = |dir: Option<&Dir>, name: &str| {
@@ -231,6 +237,23 @@ impl Site {
         self.replaced(&self.guard.lock())
     }
 
+    /// The paths that are withheld, or will be when a scan has ended the replaced rules.
+    pub fn private_files(&self) -> Vec<String> {
+        let guard = &*self.guard.lock();
+        let mut paths = Vec::from_iter(guard.saved.withheld.iter().cloned());
+        if guard.privacy.files.has_replaced() {
+            let (current, all) =
+                (self.filter(guard, RuleVersions::Current), &guard.conditions.filter);
+            let is_covered = |path: &&String| {
+                [false, true]
+                    .iter()
+                    .any(|dir| all.is_ruled(path, *dir) && !current.skips(path, *dir))
+            };
+            paths.extend(guard.privacy.marks.within("").filter(is_covered).cloned());
+        }
+        paths
+    }
+
     /// Stops withholding the paths that changed rules ignore again. A private file that only passes
     /// through an ignored name keeps its mark.
     fn release_ignored(&self, guard: &mut Guard) -> Result<(), DbError> {
@@ -238,7 +261,8 @@ impl Site {
         if guard.is_lingering() || rules == guard.compared_rules {
             return Ok(());
         }
-        let filter = Filter { rules, tracked: guard.tracked.synced.clone(), ..Filter::default() };
+        let (tracked, git) = (guard.tracked.synced.clone(), GitDirs::clone(&self.git()));
+        let filter = Filter { rules, tracked, git, ..Filter::default() };
         let mut withheld = guard.saved.withheld.clone();
         withheld.retain(|path| {
             match [false, true].map(|directory| filter.rules_out(path, directory)) {
@@ -263,6 +287,7 @@ impl Site {
             guard.privacy_changed();
         }
         self.sweep_marks(guard);
+        self.forget_repositories(guard);
         let Some((replaced, paths)) = covered else { return self.release_ignored(guard) };
         if self.replaced(guard) != Some(replaced)
             || guard.saved.withheld.len() + paths.len() > WITHHELD_MAX

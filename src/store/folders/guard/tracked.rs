@@ -1,4 +1,4 @@
-//! Exempts the files that git tracks from its ignore rules.
+//! Exempts the files that git tracks from its ignore rules, and from counting as litter.
 //!
 //! A file stays exempt until it is untracked and written here, so that its deletion travels. A
 //! changed index publishes nothing that was ignored here, unless git has that content anyway.
@@ -9,10 +9,9 @@ use std::io;
 use kith_folders::FolderId;
 use kith_folders::entry::Kind;
 use kith_folders::filter::RuleVersions;
-use kith_folders::git::config::linked_repository;
-use kith_folders::git::index::{CachedMeta, is_blob};
-use kith_folders::git::{GIT, is_index, is_part_of_index};
-use kith_folders::index::{Stamp, fnv1a, is_within};
+use kith_folders::git::GIT;
+use kith_folders::git::index::{BlobIds, CachedMeta};
+use kith_folders::index::{Stamp, fnv1a, is_within, join};
 use kith_folders::scan::Found;
 use kith_os::Meta;
 use kith_pieces::names::{check_path, portable_path};
@@ -22,8 +21,6 @@ use super::super::site::Site;
 use super::super::stamp::stamp;
 use super::super::tables::{Item, Tables};
 use super::Guard;
-use super::kept::WITHHELD_MAX;
-use super::rules::join;
 use crate::database::DbError;
 use crate::pieces::place::split;
 
@@ -75,10 +72,6 @@ impl Tracked {
             self.is_unsaved = false;
         }
         Ok(())
-    }
-
-    pub fn clear(&mut self) {
-        *self = Tracked { is_unsaved: true, ..Tracked::default() };
     }
 
     pub fn add_work_tree(&mut self, directory: &str) {
@@ -149,11 +142,11 @@ impl Site {
     /// Reads the indexes among the paths that the applier has changed.
     pub fn follow_received_indexes<'a>(&self, paths: impl Iterator<Item = &'a str>) {
         let guard = &mut *self.guard.lock();
-        let mut is_concerned = false;
-        for path in paths.filter(|path| is_part_of_index(path) || split(path).1 == GIT) {
-            is_concerned = guard.privacy.ignoring.gitignore;
-            let (directory, name) = split(if is_index(path) { split(path).0 } else { path });
-            if is_concerned && name == GIT {
+        let (git, mut is_concerned) = (self.git(), false);
+        for path in paths.filter(|path| git.is_part_of_index(path) || split(path).1 == GIT) {
+            is_concerned = true;
+            let (directory, name) = split(if git.is_index(path) { split(path).0 } else { path });
+            if name == GIT {
                 guard.tracked.add_work_tree(directory);
             }
         }
@@ -190,14 +183,9 @@ impl Site {
 }
 
 fn index_of(site: &Site, work_tree: &str) -> io::Result<IndexFile> {
-    let git = join(work_tree, GIT);
-    let repository = match site.stat(&git)? {
-        Some(meta) if meta.is_file() => git::read(site, &git)?
-            .and_then(|text| linked_repository(work_tree, str::from_utf8(&text).ok()?)),
-        _ => Some(git),
-    };
-    let path = repository.map(|repository| join(&repository, "index"));
-    let Some(path) = path.filter(|path| check_path(path).is_ok() && is_index(path)) else {
+    let path = git::work_trees::repository_of(site, work_tree)?.map(|git| join(&git, "index"));
+    let Some(path) = path.filter(|path| check_path(path).is_ok() && site.git().is_index(path))
+    else {
         return Ok(None);
     };
     Ok(site.stat(&path)?.map(|meta| (path, stamp(&meta))))
@@ -322,18 +310,10 @@ fn withhold_private(
         } else {
             None
         };
-        private.extend((!content.is_some_and(|content| is_blob(id, &content))).then_some(path));
+        private.extend(
+            (!content.is_some_and(|content| BlobIds::of(&content).contains(id)))
+                .then(|| path.clone()),
+        );
     }
-    if private.is_empty() {
-        return Ok(());
-    } else if guard.saved.withheld.len() + private.len() > WITHHELD_MAX {
-        return Err(io::Error::other("its index names too many files that are private here"));
-    }
-    let withhold = |guard: &mut Guard| {
-        for path in private {
-            guard.saved.withheld.insert(path.clone());
-            site.mark(guard, path);
-        }
-    };
-    site.change_privacy(guard, withhold).map_err(io::Error::other)
+    site.withhold(guard, &private)
 }

@@ -9,7 +9,6 @@ use std::thread;
 use std::time::Duration;
 
 use kith_folders::entry::{Content, Kind};
-use kith_folders::git::is_index;
 use kith_folders::index::{FolderPath, Row, Seen, Stamp};
 use kith_folders::layout::FILE_BYTES_MAX;
 use kith_folders::scan::{Damage, Found, ScanTarget, WatchReport};
@@ -27,8 +26,8 @@ use super::super::hash::{self, Piece, PieceHasher};
 use super::super::root::{NO_LINKS, Place, Root};
 use super::super::snapshots::Snapshots;
 use super::super::stamp::{CLOCK_STEP, age, provisional, stamp, unrounded, unsettled};
-use crate::paths;
 use crate::pieces::place::split;
+use crate::{boot_ms, paths};
 
 /// A file of at least this size is not hashed while it is being written to.
 const BULKY: u64 = 16 << 20;
@@ -51,8 +50,9 @@ const REMOVED_IN_SAMPLE: u64 = 5;
 const ORPHAN: &str = "its database is gone; if that was renamed, rename this file to match";
 
 pub(super) enum Outcome {
-    /// Something is there. `linked`: it has changed, and has other names.
-    Found { found: Found, linked: bool },
+    /// Something is there. `meta`: none for a packed reference. `linked`: it has changed, and has
+    /// other names.
+    Found { found: Found, meta: Option<Meta>, linked: bool },
     /// Nothing is there. `was`: the file that the index has.
     Missing { found: Found, was: Option<Seen> },
     /// The file is being written to.
@@ -232,7 +232,7 @@ impl Inspector<'_> {
                 parked: parked.map(Box::new),
                 damage: None,
             };
-            return Ok(Step::Done(Outcome::Found { found, linked: false }));
+            return Ok(Step::Done(Outcome::Found { found, meta: None, linked: false }));
         }
         let Some((place, meta)) = located else {
             let settling =
@@ -293,7 +293,7 @@ impl Inspector<'_> {
             Some(_) => has_snapshot(),
             None if !state.meta.is_file() => true,
             None if state.target.notice.verify || self.audits => false,
-            None => !is_index(&state.target.path) || has_snapshot(),
+            None => !self.root.conditions.filter.git.is_index(&state.target.path) || has_snapshot(),
         };
         is_trusted && row.stamp == Some(state.stamp())
     }
@@ -340,7 +340,10 @@ impl Inspector<'_> {
         let is_changing = age(state.modified_ns()) < RESTS_AFTER;
         let in_transaction = state.overlay.as_ref().is_some_and(Overlay::is_journal);
         let needs_snapshot = state.overlay.is_some()
-            || is_resting.is_some() && is_changing && !is_index(&target.path);
+            || is_resting.is_some()
+                && is_changing
+                && !self.root.conditions.filter.git.is_index(&target.path)
+                && !git::local::may_have_lines(self.root.site, &target.path);
         let waits = match needs_snapshot {
             true => is_resting == Some(true),
             false => !target.force && is_being_written(&state),
@@ -368,7 +371,7 @@ impl Inspector<'_> {
         let file = state.place.dir.open_file(&state.name)?;
         let site = self.root.site;
         if let Some(known) = state.known_content().filter(|_| state.place.abilities.notifies)
-            && site.rewrites.holds(&site.root, &target.path, &file, known)?
+            && site.rewrites.holds(&site.root, (&state.place.dir, &target.path), &file, known)?
             && !state.database().is_one(meta)?
         {
             return Ok(Step::Done(Outcome::Moving));
@@ -424,9 +427,11 @@ impl Inspector<'_> {
 
     /// Reports a hashed file, unless it has changed meanwhile.
     fn hashed(&self, state: State, file: &File, content: Content) -> io::Result<Outcome> {
-        if is_index(&state.target.path) {
+        if self.root.conditions.filter.git.is_index(&state.target.path) {
             return self.hashed_index(state, file, content);
         }
+        let content =
+            git::local::shared_content(self.root.site, &state.target.path)?.unwrap_or(content);
         // A busy file that only grows has the same beginning when it is read again. It is reported with its old stamp, so
         // that the rest follows later.
         let has_only_grown = || {
@@ -496,12 +501,9 @@ impl Inspector<'_> {
         let is_native = abilities.modes && abilities.dates && abilities.case && abilities.notifies;
         // Other disks round times, so a later change can look like the published write.
         let is_lost = is_native && self.has_lost_its_content(state);
-        let is_certain = is_native && (is_lost || state.has_writer == Some(false));
-        ((is_silent || is_lost) && !is_written()).then_some(if is_certain {
-            Damage::Certain
-        } else {
-            Damage::Possible
-        })
+        let is_certain = is_native && (is_lost || is_silent && state.has_writer == Some(false));
+        ((is_silent || is_lost || self.is_empty_since_boot(state)) && !is_written())
+            .then_some(if is_certain { Damage::Certain } else { Damage::Possible })
     }
 
     /// Whether a power failure has left a file empty. The disk then has the times of the write that
@@ -518,6 +520,17 @@ impl Inspector<'_> {
             && meta.created_ns.is_none_or(|created_ns| created_ns <= written_ns);
         let is_from_earlier_run = age(meta.changed_ns()) > self.root.site.running_for();
         meta.is_file() && meta.bytes == 0 && is_that_write && is_from_earlier_run
+    }
+
+    /// Whether a file was emptied before the machine last started, unseen. A power failure during
+    /// a save does that, but so does a program.
+    fn is_empty_since_boot(&self, state: &State) -> bool {
+        let since_boot = Duration::from_millis(boot_ms()).max(self.root.site.running_for());
+        state.meta.is_file()
+            && state.meta.bytes == 0
+            && state.place.abilities.dates
+            && state.row.as_ref().is_some_and(|row| row.kind().bytes() > 0)
+            && age(state.meta.changed_ns()) > since_boot
     }
 
     fn found(&self, state: State, kind: Kind) -> io::Result<Outcome> {
@@ -572,6 +585,7 @@ impl Inspector<'_> {
                 parked: parked.map(Box::new),
                 damage,
             },
+            meta: Some(state.meta),
             linked,
         })
     }
@@ -590,7 +604,7 @@ fn unchanged(state: &State, row: &Row) -> Outcome {
         parked: None,
         damage: None,
     };
-    Outcome::Found { found, linked: false }
+    Outcome::Found { found, meta: Some(state.meta), linked: false }
 }
 
 fn missing(target: &ScanTarget, row: Option<Row>) -> Outcome {

@@ -18,7 +18,7 @@ use std::time::Duration;
 use kith_folders::entry::Kind;
 use kith_folders::event::Event;
 use kith_folders::filter::{GIT_EXCLUDE_FILE, GIT_RULES_FILE, RULES_FILE, split_rules_path};
-use kith_folders::git::{GIT, is_index};
+use kith_folders::git::GIT;
 use kith_folders::index::{FolderPath, Row, Stamp, above};
 use kith_folders::scan::{Found, ScanReport, ScanTarget, Scope, WatchReport};
 use kith_folders::sqlite::database_of;
@@ -119,6 +119,9 @@ impl<'a> Scanner<'a> {
         let full = matches!(scope, Scope::Full { .. });
         if full {
             site.resolve_root();
+            if let Some(Err(error)) = site.tables().directory().map(super::spare::keep) {
+                log::debug!("the next scan sets space aside: {error}");
+            }
             if site.recovered.get().is_none() {
                 match super::freeing::recover_all(site) {
                     Ok(()) => _ = site.recovered.get_or_init(|| ()),
@@ -152,6 +155,7 @@ impl<'a> Scanner<'a> {
             scanner.withhold()?;
         }
         scanner.send(Vec::new())?;
+        scanner.hide_withheld(full);
         let guard = site.guard.lock();
         // The walk has passed over the files that git's indexes have exempted since it began.
         scanner.report.rescan |= guard.is_lingering()
@@ -167,9 +171,10 @@ impl<'a> Scanner<'a> {
 
     /// Checks the root and the rules once more, so that nothing is reported from a folder that has gone, or that a rule
     /// has come to cover during the scan.
-    fn send(&mut self, mut found: Vec<Found>) -> Result<(), StopReason> {
-        self.screen(&mut found);
+    fn send(&mut self, found: Vec<(Found, Option<Meta>)>) -> Result<(), StopReason> {
+        let mut found = self.screen(found);
         self.follow_indexes(&mut found);
+        self.hold_private_objects(&mut found);
         let folder = self.site().id;
         let (_, conditions) = self.site().inspect()?;
         if std::mem::replace(&mut self.epoch, conditions.epoch) != conditions.epoch {
@@ -238,7 +243,8 @@ impl<'a> Scanner<'a> {
     fn survey(&mut self, targets: Vec<ScanTarget>) -> Result<(), StopReason> {
         let mut walked: BTreeSet<FolderPath> = BTreeSet::new();
         let mut observed = Observed::new();
-        for ScanTarget { path, notice, force } in git::with_references(targets) {
+        for ScanTarget { path, notice, force } in git::with_dependents(&self.site().git(), targets)
+        {
             self.site().skipped.forget(&self.site().path(&path));
             self.site().unselected.forget(&self.site().path(&path));
             self.observe_git_file(&path);
@@ -246,9 +252,14 @@ impl<'a> Scanner<'a> {
             self.report.rescan |= self.is_rule_file(&path);
             if !above(&path).any(|above| walked.contains(above)) {
                 // The failure is reported if the scan finds something there.
-                self.observe_way(&path, &mut observed, |_, path, error| {
+                let failed = |_: &mut Self, path: &str, error: &io::Error| {
                     log::debug!("the rules of {path} stay as they were: {error}")
-                });
+                };
+                if self.observe_way(&path, &mut observed, failed)
+                    && let Err(error) = self.observe_path(&path)
+                {
+                    failed(self, &path, &error);
+                }
                 self.load_stamps(&path)?;
                 match self.root.place(&path) {
                     Ok(_) if self.root.conditions.filter.skips(&path, true) => {}
@@ -335,7 +346,8 @@ impl<'a> Scanner<'a> {
             Err(error) => return self.leave_alone(&place.path, &error),
         };
         // Rules that were written before a listed file are read before it.
-        match site.observe_rules(Some(&place.dir), &place.path) {
+        let may_be_git = names.iter().any(|name| name == GIT.as_bytes() || name == b"HEAD");
+        match site.observe_rules(Some(&place.dir), &place.path, may_be_git) {
             Ok(conditions) => self.root.conditions = conditions,
             Err(error) => return self.leave_alone(&place.path, &error),
         }
@@ -369,11 +381,18 @@ impl<'a> Scanner<'a> {
 
     /// Compares a directory entry with the index. Returns whether it is a directory to walk.
     fn compare(&mut self, path: &str, meta: &Meta) -> bool {
-        self.observe_entry(path, meta);
+        self.follow_marks(path, meta);
         if meta.is_file() {
             self.observe_git_file(path);
         }
-        if self.root.conditions.filter.skips(path, meta.is_dir()) {
+        let is_skipped = self.root.conditions.filter.skips(path, meta.is_dir());
+        if is_skipped || meta.is_dir() {
+            self.site().observe_ruled(&self.root.conditions.filter, path, meta);
+        }
+        if is_skipped {
+            if meta.is_dir() {
+                self.site().mark_contents(path);
+            }
             if let Some((replaced, paths)) = &mut self.replaced
                 && replaced.cover(path, meta.is_dir())
             {
@@ -388,7 +407,11 @@ impl<'a> Scanner<'a> {
             }
             // A companion that is in the index has to leave it, even if it is unchanged.
             let is_new = self.unseen.remove(path) != Some(stamp(meta));
-            if is_new || self.verify_all || database_of(path).is_some() || is_index(path) {
+            if is_new
+                || self.verify_all
+                || database_of(path).is_some()
+                || self.root.conditions.filter.git.is_index(path)
+            {
                 self.add_changed(path);
             }
         }
@@ -470,10 +493,10 @@ impl<'a> Scanner<'a> {
             let mut found = Vec::new();
             for (target, outcome) in targets.iter().zip(outcomes) {
                 match outcome {
-                    Ok(Outcome::Found { found: one, linked }) => {
+                    Ok(Outcome::Found { found: one, meta, linked }) => {
                         // The other names of the file have changed, too.
                         self.report.rescan |= linked && !full;
-                        found.push(one);
+                        found.push((one, meta));
                     }
                     Ok(Outcome::Missing { found: one, was }) => {
                         let content = was.as_ref().and_then(|was| was.kind.content());
@@ -487,7 +510,7 @@ impl<'a> Scanner<'a> {
                         if let Some(was) = was.filter(|_| !self.root.top.abilities.modes) {
                             self.site().vanished.lock().add(&was);
                         }
-                        found.push(one);
+                        found.push((one, None));
                     }
                     Ok(Outcome::Moving) => self.report.moving.push(target.clone()),
                     Ok(Outcome::Torn) => {

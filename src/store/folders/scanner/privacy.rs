@@ -21,15 +21,23 @@ impl Scanner<'_> {
     }
 
     /// Withholds a directory entry, or paths below it, if they were held back under another name.
-    pub(super) fn observe_entry(&mut self, path: &str, meta: &Meta) {
+    pub(super) fn follow_marks(&mut self, path: &str, meta: &Meta) {
         let site = self.site();
         if !self.root.conditions.filter.selection.excluded.is_empty() || site.has_marks() {
             self.root.conditions = site.observe_entry(path, meta);
         }
-        site.observe_ruled(&self.root.conditions.filter, path, meta);
     }
 
-    fn observe_path(&mut self, path: &str) -> io::Result<()> {
+    /// Follows what has come to a path, and marks it if the rules depend on it.
+    fn observe_entry(&mut self, path: &str, meta: &Meta) {
+        self.follow_marks(path, meta);
+        self.site().observe_ruled(&self.root.conditions.filter, path, meta);
+        if let Some(conditions) = self.site().observe_renames(path) {
+            self.root.conditions = conditions;
+        }
+    }
+
+    pub(super) fn observe_path(&mut self, path: &str) -> io::Result<()> {
         let (above, name) = split(path);
         if self.keeps_paths()
             && !path.is_empty()
@@ -38,8 +46,8 @@ impl Scanner<'_> {
                 unless_gone(self.root.place(above).and_then(|place| place.dir.stat(&real(name))))?
         {
             self.observe_entry(path, &meta);
-            if let Some(conditions) = self.site().observe_renames(path) {
-                self.root.conditions = conditions;
+            if meta.is_dir() && self.root.conditions.filter.skips(path, true) {
+                self.site().mark_contents(path);
             }
         }
         Ok(())
@@ -50,13 +58,13 @@ impl Scanner<'_> {
         if !self.root.conditions.filter.skips(path, true) {
             let place = unless_gone(self.root.place(path))?;
             let dir = place.as_ref().map(|place| &place.dir);
-            self.root.conditions = self.site().observe_rules(dir, path)?;
+            self.root.conditions = self.site().observe_rules(dir, path, true)?;
         }
         Ok(())
     }
 
-    /// Observes a path and the directories above it. Returns whether it is certain which rules apply to it; if not,
-    /// `failed` gets the path that cannot be read, once.
+    /// Observes the directories above a path. Returns whether it is certain which rules apply to it; if not,
+    /// `failed` gets the directory that cannot be read, once.
     pub(super) fn observe_way(
         &mut self,
         path: &str,
@@ -76,7 +84,7 @@ impl Scanner<'_> {
                 return false;
             }
         }
-        self.observe_path(path).inspect_err(|error| failed(self, path, error)).is_ok()
+        true
     }
 
     /// Reads the known rule files at and below a path, so that those of missing directories count as missing.
@@ -89,8 +97,17 @@ impl Scanner<'_> {
     }
 
     /// Checks the rules of each finding once more, and drops those whose rules cannot be read.
-    pub(super) fn screen(&mut self, found: &mut Vec<Found>) {
-        let mut observed = Observed::new();
-        found.retain(|found| self.observe_way(&found.path, &mut observed, Self::leave_alone));
+    /// Each comes with the metadata of the file that was read.
+    pub(super) fn screen(&mut self, found: Vec<(Found, Option<Meta>)>) -> Vec<Found> {
+        let (mut observed, mut passed) = (Observed::new(), Vec::with_capacity(found.len()));
+        for (found, meta) in found {
+            if self.observe_way(&found.path, &mut observed, Self::leave_alone) {
+                if let Some(meta) = meta.filter(|_| self.keeps_paths()) {
+                    self.observe_entry(&found.path, &meta);
+                }
+                passed.push(found);
+            }
+        }
+        passed
     }
 }

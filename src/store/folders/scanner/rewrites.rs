@@ -2,7 +2,8 @@
 //! far is no version of the file, however long the program pauses.
 //!
 //! Other files also stay open, but are usable as they are. A log keeps its beginning, or is opened for
-//! appending. A disk image, or a document that was just saved, is also open for reading.
+//! appending. A disk image is also open for reading, and does not shrink. A document that was just
+//! saved may, but its program has locked it.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -10,10 +11,11 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use kith_folders::entry::Content;
-use kith_os::lease::{Lease, Tolerate, Use};
-use kith_os::{File, processes};
+use kith_os::lease::{Lease, Tolerate, Use, has_locks};
+use kith_os::{Dir, File, processes};
 use parking_lot::Mutex;
 
+use super::super::editors::has_lock_file;
 use super::super::hash;
 use crate::paths;
 
@@ -28,8 +30,14 @@ pub(in crate::folders) struct Rewrites(Mutex<BTreeMap<String, Instant>>);
 
 impl Rewrites {
     /// Whether a file must not be published yet. `known`: its last version.
-    pub fn holds(&self, root: &Path, path: &str, file: &File, known: Content) -> io::Result<bool> {
-        let is_rewritten = is_rewritten(root, path, file, known)?;
+    pub fn holds(
+        &self,
+        root: &Path,
+        (dir, path): (&Dir, &str),
+        file: &File,
+        known: Content,
+    ) -> io::Result<bool> {
+        let is_rewritten = is_rewritten(root, (dir, path), file, known)?;
         Ok(self.note(path, is_rewritten, Instant::now()))
     }
 
@@ -46,7 +54,12 @@ impl Rewrites {
     }
 }
 
-fn is_rewritten(root: &Path, path: &str, file: &File, known: Content) -> io::Result<bool> {
+fn is_rewritten(
+    root: &Path,
+    (dir, path): (&Dir, &str),
+    file: &File,
+    known: Content,
+) -> io::Result<bool> {
     let bytes = file.meta()?.bytes;
     if known.bytes == 0
         || bytes == known.bytes
@@ -54,10 +67,12 @@ fn is_rewritten(root: &Path, path: &str, file: &File, known: Content) -> io::Res
     {
         return Ok(false);
     }
+    let is_cut =
+        bytes == 0 || bytes < known.bytes && !has_locks(file) && !has_lock_file(dir, path)?;
     let has_rewriter = || {
         let path = paths::below(Path::new(""), path);
         let mut open = processes::open_files(root).into_iter();
-        open.any(|one| one.path == path && one.writes && !one.appends && (bytes == 0 || !one.reads))
+        open.any(|one| one.path == path && one.writes && !one.appends && (is_cut || !one.reads))
     };
     if known.bytes >= HASHED_FIRST_BELOW && !has_rewriter() {
         return Ok(false);

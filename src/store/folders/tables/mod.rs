@@ -164,6 +164,11 @@ impl Tables {
         Ok((Tables { unsaved, lists, save_error, saving, path, database }, folders, aside))
     }
 
+    /// The state directory, if there is one.
+    pub fn directory(&self) -> Option<&Path> {
+        self.path.as_deref()?.parent()
+    }
+
     /// Closes the file properly, so that it opens fast the next time.
     pub fn close(&self) {
         if self.path.is_some() {

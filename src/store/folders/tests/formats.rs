@@ -146,16 +146,19 @@ fn what_is_known_about_removed_nodes_is_saved_beside_a_state_that_older_versions
 
 #[test]
 fn named_state_is_saved_and_may_lack_fields_or_have_unknown_ones() {
-    use kith_folders::state::{FolderState, NamedState, Restriction};
+    use kith_folders::state::{FolderState, GitignoreChoice, NamedState, Restriction};
 
     use crate::folders::tables::{Item, named_item};
     let named = NamedState {
+        gitignore: GitignoreChoice { at_ms: 5, applies: true },
         plain_replicas: [kith_mesh::NodeId([7; 32])].into(),
         restriction: Restriction::Lifted,
     };
     let state = FolderState { named, ..FolderState::default() };
-    let json =
-        format!(r#"{{"plain_replicas":[[{}]],"restriction":"Lifted"}}"#, ["7"; 32].join(","));
+    let json = format!(
+        r#"{{"plain_replicas":[[{}]],"restriction":"Lifted","gitignore":{{"at_ms":5,"applies":true}}}}"#,
+        ["7"; 32].join(",")
+    );
     assert_eq!(named_item(&state).1, json.as_bytes());
     let bench = Bench::new();
     bench.store.save(&bench.id, Vec::new(), Some(&state)).unwrap();

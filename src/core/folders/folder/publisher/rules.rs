@@ -5,7 +5,6 @@ use crate::cause::Cause;
 use crate::entry::{Entry, Kind};
 use crate::filter::PathState;
 use crate::folder::{Alerts, FolderView, Turn, Upkeep};
-use crate::git::is_log;
 use crate::index::{FolderPath, Row, Seen, Stamp};
 use crate::state::DamageState;
 
@@ -67,7 +66,9 @@ impl Publisher {
         }
         match row {
             None if !seen.kind.is_live() => (Triage::Restamp, Cause::Unchanged),
-            Some(row) if is_unchanged(path, row, seen) => self.triage_unchanged(path, row, folder),
+            Some(row) if is_unchanged(path, row, seen, folder) => {
+                self.triage_unchanged(path, row, folder)
+            }
             // The rules may have changed since the scan.
             _ => match folder.state_of(path, seen.kind == Kind::Directory) {
                 PathState::Ignored => (Triage::Park, Cause::Ignored),
@@ -216,6 +217,7 @@ fn of_unknown_origin(seen: &Seen, turn: &Turn) -> (Action, Cause) {
 }
 
 /// Whether the disk is as the row says. The dates of files and links count, except for git's logs.
-fn is_unchanged(path: &str, row: &Row, seen: &Seen) -> bool {
-    *row.kind() == seen.kind && (!seen.kind.has_content() || row.seen() == *seen || is_log(path))
+fn is_unchanged(path: &str, row: &Row, seen: &Seen, folder: &FolderView) -> bool {
+    *row.kind() == seen.kind
+        && (!seen.kind.has_content() || row.seen() == *seen || folder.git().is_log(path))
 }

@@ -49,9 +49,9 @@ impl Puller {
     }
 
     /// The want of a path, if it is waiting for this content.
-    pub(super) fn fetching(&mut self, path: &str, content: Content) -> Option<&mut Want> {
+    pub(super) fn fetching(&self, path: &str, content: Content) -> Option<&Want> {
         let want =
-            self.wants.get_mut(path).filter(|want| want.entry.kind.content() == Some(content))?;
+            self.wants.get(path).filter(|want| want.entry.kind.content() == Some(content))?;
         matches!(want.stage, Stage::Preparing | Stage::Fetching { .. }).then_some(want)
     }
 
@@ -72,52 +72,64 @@ impl Puller {
         path: &FolderPath,
         turn: &mut Turn,
     ) -> bool {
-        let Some(Want {
-            entry,
-            holders,
-            lacking,
-            stage: Stage::Fetching { missing, open, manner },
-            ..
-        }) = self.wants.get_mut(path)
-        else {
-            return true;
+        let request = |Want { entry, holders, lacking, stage, .. }: &mut Want| {
+            let Stage::Fetching { missing, open, manner } = stage else { return true };
+            let Some(content) = entry.kind.content() else { return true };
+            while !turn.requests.is_full(folder, turn.now, *manner)
+                && let Some(peer) =
+                    turn.requests.least_busy(&holders[*lacking..], turn.now, *manner)
+                && let Some(part) = missing.pop()
+            {
+                *open += 1;
+                let part = ContentPart { folder, path: path.clone(), content, part };
+                turn.requests.add(turn.now, peer, part, *manner, turn.out);
+            }
+            missing.is_empty()
         };
-        let Some(content) = entry.kind.content() else { return true };
-        while !turn.requests.is_full(folder, turn.now, *manner)
-            && let Some(peer) = turn.requests.least_busy(&holders[*lacking..], turn.now, *manner)
-            && let Some(part) = missing.pop()
-        {
-            *open += 1;
-            let part = ContentPart { folder, path: path.clone(), content, part };
-            turn.requests.add(turn.now, peer, part, *manner, turn.out);
-        }
-        missing.is_empty()
+        self.wants.update(path, request).unwrap_or(true)
+    }
+
+    /// The disk has written a part. Returns whether the file is complete.
+    pub(super) fn stored(&mut self, part: &ContentPart) -> bool {
+        self.close(part, |want| match &want.stage {
+            Stage::Fetching { missing, open, .. } => *open == 0 && missing.is_empty(),
+            _ => false,
+        }) == Some(true)
     }
 
     /// A piece of a delta transfer needs this part next.
     pub fn needs(&mut self, next: &ContentPart) {
-        self.request_again(next);
+        self.request_again(next, |_| {});
     }
 
     /// A part did not arrive, and must be requested again.
     pub fn missed(&mut self, request: &ContentPart, peer: &Holder, miss: Miss) {
-        let Some(want) = self.request_again(request) else { return };
-        match (miss, &mut want.stage) {
+        self.request_again(request, |want| match (miss, &mut want.stage) {
             (Miss::Bundle, Stage::Fetching { manner: manner @ Manner::Bundled, .. }) => {
                 *manner = Manner::Alone;
             }
             (Miss::Lacks, _) => want.mark_lacking(peer),
             _ => {}
-        }
+        });
     }
 
     /// Replaces an open part of a want with one that is requested next.
-    fn request_again(&mut self, next: &ContentPart) -> Option<&mut Want> {
-        let want = self.fetching(&next.path, next.content)?;
-        let Stage::Fetching { missing, open, .. } = &mut want.stage else { return None };
-        *open = open.saturating_sub(1);
-        missing.push(next.part);
-        self.wants.reindex(&next.path);
-        self.wants.get_mut(&next.path)
+    fn request_again(&mut self, next: &ContentPart, then: impl FnOnce(&mut Want)) {
+        self.close(next, |want| {
+            if let Stage::Fetching { missing, .. } = &mut want.stage {
+                missing.push(next.part);
+            }
+            then(want);
+        });
+    }
+
+    /// Ends an open part, if its want is still fetching that content.
+    fn close<T>(&mut self, part: &ContentPart, then: impl FnOnce(&mut Want) -> T) -> Option<T> {
+        self.fetching(&part.path, part.content)?;
+        self.wants.update(&part.path, |want| {
+            let Stage::Fetching { open, .. } = &mut want.stage else { return None };
+            *open = open.saturating_sub(1);
+            Some(then(want))
+        })?
     }
 }

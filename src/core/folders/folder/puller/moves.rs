@@ -143,7 +143,7 @@ impl Puller {
             self.wants.get(to).is_some_and(is_same) && self.wants.is_overtaken(to, false)
         })?;
         let (from, to) = (from.clone(), to.clone());
-        self.wants.get_mut(&to)?.pinned = false;
+        self.wants.update(&to, |want| want.pinned = false)?;
         self.moves.pinned.insert(from.clone(), path.clone());
         Some(from)
     }
@@ -151,7 +151,7 @@ impl Puller {
     /// Keeps both halves of a move together until a program has closed the file, or ends that.
     pub fn pin_move(&mut self, from: &FolderPath, to: &FolderPath, pinned: bool) {
         for path in [from, to] {
-            self.wants.get_mut(path).into_iter().for_each(|want| want.pinned = pinned);
+            self.wants.update(path, |want| want.pinned = pinned);
         }
         if pinned {
             self.moves.pinned.insert(from.clone(), to.clone());

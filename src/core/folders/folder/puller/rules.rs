@@ -9,9 +9,9 @@ use crate::entry::{Entry, Verdict};
 use crate::filter::PathState;
 use crate::folder::wants::{Origin, Want};
 use crate::folder::{FolderView, Publisher, Turn};
-use crate::git::order::Phase;
+use crate::git::Class;
 use crate::history::Fate;
-use crate::index::{FolderPath, Row, Seen};
+use crate::index::{FolderPath, Row, Seen, join};
 use crate::member::Untaken;
 
 /// An entry that a holder has sent.
@@ -175,13 +175,17 @@ fn is_made_by(folder: &FolderView, id: &NodeId, entry: &Entry) -> bool {
     entry.version.is_by(id) == Some(true) && entry.version.latest() >= folder.state.tracked_since_ms
 }
 
-/// Whether a want is what `git gc` does to an object, and this node could undo it.
+/// Whether a want is what `git gc` does to an object or to the record of a linked work tree, and this
+/// node could undo it.
 pub(in crate::folder) fn is_collection(folder: &FolderView, path: &str, want: &Want) -> bool {
-    let Some((repository, Phase::DeletedObjects)) = Phase::of(path, &want.entry.kind) else {
+    let Some(file) = folder.git().file(path).filter(|_| !want.entry.kind.is_live()) else {
         return false;
     };
-    // A repository that is renamed or deleted loses its `config` before its objects.
-    let config = format!("{repository}/config");
+    if file.record.is_none() && !matches!(file.class, Class::Object | Class::Table) {
+        return false;
+    }
+    // A repository that is renamed or deleted loses its `config` before its other files.
+    let config = join(file.outermost(), "config");
     want.origin == Origin::Remote
         && !folder.receive_only
         && folder.index.get(path).is_some_and(|row| row.local_change.is_none())

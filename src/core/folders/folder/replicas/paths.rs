@@ -11,7 +11,7 @@ use crate::Holder;
 use crate::entry::{Entry, Kind, Verdict};
 use crate::filter::PathState;
 use crate::folder::{FolderView, Turn};
-use crate::git::{Class, class_of};
+use crate::git::Class;
 use crate::index::{FolderPath, Row, Seen};
 use crate::member::{Priority, Receipt, Untaken};
 use crate::packed::PackedMap;
@@ -128,13 +128,13 @@ impl Comparison {
     /// Whether objects of a git repository may have yet to be uploaded, or the replica may have
     /// references that cannot be merged with these.
     pub fn lacks_objects(&self, repository: &str, folder: &FolderView) -> bool {
-        let objects = format!("{repository}/objects/");
+        let objects = crate::index::join(repository, "objects/");
         let open =
             self.behind.starting_with(&objects).chain(self.unchecked.starting_with(&objects));
         self.sweep.is_some()
             || folder.wants.arrivals.is_split(repository)
             || open.map(|item| item.path()).any(|path| {
-                class_of(&path) == Some(Class::Object)
+                folder.git().class_of(&path) == Some(Class::Object)
                     && folder.index.get(&path).is_some_and(|row| row.kind().has_content())
                     && self.lost.get(&path).or(self.disputed.get(&path)).is_none()
             })

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::entry::Kind;
+use crate::git::GitDirs;
 use crate::git::order::Phase;
 use crate::index::FolderPath;
 
@@ -14,12 +15,13 @@ impl References {
     /// Lets a change wait if it is too early. Returns whether it does.
     pub fn holds(
         &mut self,
+        git: &GitDirs,
         path: &FolderPath,
         kind: &Kind,
         lacks_objects: impl Fn(&str) -> bool,
     ) -> bool {
         let Some((repository, _)) =
-            Phase::of(path, kind).filter(|(_, phase)| *phase != Phase::Objects)
+            Phase::of(git, path, kind).filter(|(_, phase)| *phase != Phase::Objects)
         else {
             return false;
         };

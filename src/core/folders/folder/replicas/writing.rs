@@ -189,10 +189,9 @@ impl Replica {
             let (Step::Upload(row), false) = (self.step(folder, &path), is_under_way) else {
                 continue;
             };
-            if self
-                .references
-                .holds(&path, &row.entry.kind, |git| self.comparison.lacks_objects(git, folder))
-            {
+            if self.references.holds(folder.git(), &path, &row.entry.kind, |git| {
+                self.comparison.lacks_objects(git, folder)
+            }) {
                 continue;
             }
             let stamp = row.stamp.filter(|_| row.kind().is_like(&row.entry.kind));

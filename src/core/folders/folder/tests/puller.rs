@@ -106,7 +106,7 @@ fn a_change_that_nobody_offers_any_more_is_dropped_instead_of_failing() {
         let wants = &mut bench.folder.puller.wants;
         wants.insert(path.clone(), entry, holders, origin);
         wants.set_stage(&path, Stage::Preparing);
-        wants.get_mut(&path).unwrap().mark_lacking(&member);
+        wants.update(&path, |want| want.mark_lacking(&member)).unwrap();
         bench.change(|folder, turn| {
             folder.prepared(&path, content, vec![Part::Piece(0)], turn);
             folder.request(turn)

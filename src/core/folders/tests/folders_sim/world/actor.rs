@@ -348,6 +348,7 @@ impl World {
                 Event::Scanned { folder, scan, report }
             }
             Effect::Scan { scan, scope, paced, .. } => return self.scan(i, scan, &scope, &paced),
+            Effect::FollowGitignore { .. } => panic!("nobody chooses git's rules"),
             Effect::Select { rules, .. } => return self.follow_renames(i, &rules),
             Effect::AskDisk { number, task, .. } => {
                 return self.do_disk_task(i, number, &task, works);
