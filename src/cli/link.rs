@@ -20,8 +20,8 @@ use serde_json::json;
 use super::args::{Flags, LinkArgs};
 use super::error::{CliError, Exit};
 use super::invite::qr_code;
+use super::private_paths;
 use super::terminal_style::{TerminalStyle, print, print_line_aside};
-use crate::daemon::private_paths;
 use crate::link::address::lan_addresses;
 use crate::link::{Content, Ending, Event, Inbox, LinkServer, Shared};
 

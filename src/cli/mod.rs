@@ -34,6 +34,7 @@ pub mod offline;
 mod open;
 mod own_node;
 mod paste;
+mod private_paths;
 mod program_name;
 mod progress;
 mod queries;
@@ -55,6 +56,7 @@ pub use bootstrap::local_bootstrap;
 pub use daemon::{start_line, state_dir};
 pub use error::{CliError, Exit};
 pub use offline::{LoadSettings, ValidSettings};
+pub(crate) use private_paths::private_paths;
 pub use program_name::{called, name_program, typed};
 pub use setup::InPlaceRestart;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -32,8 +32,7 @@ use kith_net::tls::Tls;
 use kith_os::Faults;
 use kith_settings::logs;
 use kith_settings::{
-    DownloadDir, Loaded, Problems, Settings, Sources, Trust, config_home, data_dir,
-    default_download_dir, known_by, load,
+    DownloadDir, Loaded, Problems, Settings, Sources, Trust, default_download_dir, known_by, load,
 };
 use kith_store::book_db::BookDb;
 use kith_store::database::DbError;
@@ -52,7 +51,8 @@ use kith_text::program::{KITH, PROGRAM};
 use tokio::sync::watch;
 
 use crate::cli::{
-    CliError, Exit, Flags, InPlaceRestart, ValidSettings, local_bootstrap, start_line, state_dir,
+    CliError, Exit, Flags, InPlaceRestart, ValidSettings, local_bootstrap, private_paths,
+    start_line, state_dir,
 };
 
 /// Number of ports to try after the default port, if the default port is in use. A configured port is never replaced.
@@ -372,25 +372,6 @@ fn open_pieces(settings: &Settings, state: Option<&StateDir>) -> Result<PieceSto
         log::warn!("{aside}");
     }
     Ok(store)
-}
-
-/// What no folder may sync or overwrite, and no share may contain: the state, configuration and
-/// keys of this node, and of the user's other profiles.
-pub(crate) fn private_paths(
-    sources: &Sources,
-    loaded: &Loaded,
-    state: Option<&Path>,
-) -> Vec<PathBuf> {
-    let network = &loaded.settings.network;
-    let own =
-        [state.map(Path::to_owned), sources.config_dir.as_ref().map(|dir| dir.join("network"))];
-    let usual = [config_home(&sources.env), data_dir(&sources.env)];
-    let files =
-        [network.key.clone(), network.cert.clone()].into_iter().chain(loaded.files.iter().cloned());
-    let all =
-        own.into_iter().chain(usual).flatten().chain(files).chain(kith_store::runtime::roots());
-    // An empty path is a setting that is not used, and has no absolute form.
-    all.filter_map(|path| std::path::absolute(path).ok()).collect()
 }
 
 fn open_folders(state: Option<&StateDir>, private: Vec<PathBuf>) -> Result<FolderStore, CliError> {
