@@ -156,3 +156,19 @@ fn a_file_that_is_taken_out_of_an_ignored_or_excluded_directory_stays_private() 
     desk.folder(&["include", "notes/old-keys"]);
     lap.until_has("old-keys/other", "keys/other");
 }
+
+#[test]
+#[ignore = "full: slow"]
+fn a_file_that_comes_back_from_the_history_is_synced_although_a_rule_matches_that() {
+    let [desk, lap] = running(["desk", "lap"]);
+    desk.write(".kithignore", ".*\n!.kithignore\n");
+    desk.write("letter", "text");
+    share(&[&desk, &lap]);
+    desk.sh("mv notes/letter .");
+    sync(&[&desk, &lap]);
+    lap.folder(&["rescan", "notes"]);
+    desk.sh("mv letter notes/back");
+    sync(&[&desk, &lap]);
+    lap.write("back", "edit");
+    desk.until_has("back", "edit");
+}

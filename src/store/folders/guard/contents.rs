@@ -31,7 +31,9 @@ impl Site {
 
     /// Marks what is in a directory that a scan passes over.
     pub fn mark_contents(&self, directory: &str) {
+        // A rule may match kith's own directory, from which files come into the folder.
         if may_be_generated(split(directory).1)
+            || self.guard.lock().conditions.filter.is_private(directory)
             || !self.is_in_held_directory(&self.guard.lock(), &join(directory, "*"))
         {
             return;

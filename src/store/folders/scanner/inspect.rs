@@ -52,7 +52,7 @@ const ORPHAN: &str = "its database is gone; if that was renamed, rename this fil
 pub(super) enum Outcome {
     /// Something is there. `meta`: none for a packed reference. `linked`: it has changed, and has
     /// other names.
-    Found { found: Found, meta: Option<Meta>, linked: bool },
+    Found { found: Found, meta: Option<Box<Meta>>, linked: bool },
     /// Nothing is there. `was`: the file that the index has.
     Missing { found: Found, was: Option<Seen> },
     /// The file is being written to.
@@ -585,7 +585,7 @@ impl Inspector<'_> {
                 parked: parked.map(Box::new),
                 damage,
             },
-            meta: Some(state.meta),
+            meta: Some(Box::new(state.meta)),
             linked,
         })
     }
@@ -604,7 +604,7 @@ fn unchanged(state: &State, row: &Row) -> Outcome {
         parked: None,
         damage: None,
     };
-    Outcome::Found { found, meta: Some(state.meta), linked: false }
+    Outcome::Found { found, meta: Some(Box::new(state.meta)), linked: false }
 }
 
 fn missing(target: &ScanTarget, row: Option<Row>) -> Outcome {

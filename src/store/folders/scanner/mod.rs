@@ -171,7 +171,7 @@ impl<'a> Scanner<'a> {
 
     /// Checks the root and the rules once more, so that nothing is reported from a folder that has gone, or that a rule
     /// has come to cover during the scan.
-    fn send(&mut self, found: Vec<(Found, Option<Meta>)>) -> Result<(), StopReason> {
+    fn send(&mut self, found: Vec<(Found, Option<Box<Meta>>)>) -> Result<(), StopReason> {
         let mut found = self.screen(found);
         self.follow_indexes(&mut found);
         self.hold_private_objects(&mut found);

@@ -98,7 +98,7 @@ impl Scanner<'_> {
 
     /// Checks the rules of each finding once more, and drops those whose rules cannot be read.
     /// Each comes with the metadata of the file that was read.
-    pub(super) fn screen(&mut self, found: Vec<(Found, Option<Meta>)>) -> Vec<Found> {
+    pub(super) fn screen(&mut self, found: Vec<(Found, Option<Box<Meta>>)>) -> Vec<Found> {
         let (mut observed, mut passed) = (Observed::new(), Vec::with_capacity(found.len()));
         for (found, meta) in found {
             if self.observe_way(&found.path, &mut observed, Self::leave_alone) {

@@ -133,6 +133,6 @@ fn the_packed_references_of_an_older_version_are_withdrawn_but_not_its_work_tree
         assert!(packed.is_some_and(
             |new| new.is_tombstone() && new.entry.version > row(file(1)).entry.version
         ));
-        assert_eq!(linked, None);
+        assert_eq!(linked, Some(row(file(1))));
     }
 }
