@@ -33,6 +33,16 @@ fn converge(machines: &[&Machine; 2]) {
     assert_eq!(one, other);
 }
 
+/// Whether git has the reftable format. If not, the test is noted as skipped.
+fn has_reftable() -> bool {
+    let help = std::process::Command::new("git").args(["init", "-h"]).output().expect("git runs");
+    let has = String::from_utf8_lossy(&help.stdout).contains("ref-format");
+    if !has {
+        eprintln!("SKIPPED the reftable format needs git 2.45");
+    }
+    has
+}
+
 /// Two machines with a repository. `setup` follows the arguments of `git init`.
 fn repository(setup: &str) -> [Machine; 2] {
     let [desk, lap] = running(["desk", "lap"]);

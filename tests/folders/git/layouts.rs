@@ -1,6 +1,6 @@
 //! Repositories that are more than one `.git` with its own objects.
 
-use super::{git, repository};
+use super::{git, has_reftable, repository};
 use crate::folders::machine::{Machine, mentions, running, share, sync};
 use crate::folders::mounts::Disk;
 
@@ -180,19 +180,32 @@ fn system_a_stick_gets_branches_that_differ_in_case_and_shows_no_change_of_modes
 #[ignore = "system: needs git"]
 fn system_a_switch_of_branches_in_a_submodule_or_a_linked_work_tree_raises_no_alert() {
     for tree in ["code/lib", "fix"] {
-        let [desk, lap] = running(["desk", "lap"]);
-        with_origin(
-            &desk,
-            "git -C origin branch small; (cd origin; for n in $(seq 120); do echo $n >f$n; done; git add .; save many)
-             git clone -q --no-local origin notes/code; cd notes/code; git worktree add -q ../fix
-             git -c protocol.file.allow=always submodule add -q ../origin lib",
-        );
-        share(&[&desk, &lap]);
-        desk.sh("sleep 11");
-        git(&desk, &format!("git -C ../{tree} checkout -q origin/small"));
-        lap.until("it has switched", |_| !lap.path(tree).join("f120").exists());
-        sync(&[&desk, &lap]);
-        desk.sh("sleep 4");
-        assert!(!mentions(&desk.status()["notices"], "mass"), "{tree}: {}", desk.status());
+        switch_without_an_alert(tree, "");
     }
+}
+
+#[test]
+#[ignore = "system: needs git"]
+fn system_a_switch_of_branches_with_reftable_raises_no_alert() {
+    if has_reftable() {
+        switch_without_an_alert("code", "--ref-format=reftable");
+    }
+}
+
+/// Switches a work tree of a clone with these options to a branch that lacks most of the files.
+fn switch_without_an_alert(tree: &str, options: &str) {
+    let [desk, lap] = running(["desk", "lap"]);
+    let script = format!(
+        "git -C origin branch small; (cd origin; for n in $(seq 120); do echo $n >f$n; done; git add .; save many)
+         git clone -q --no-local {options} origin notes/code; cd notes/code; git worktree add -q ../fix
+         git -c protocol.file.allow=always submodule add -q ../origin lib"
+    );
+    with_origin(&desk, &script);
+    share(&[&desk, &lap]);
+    desk.sh("sleep 11");
+    git(&desk, &format!("git -C ../{tree} checkout -q origin/small"));
+    lap.until("it has switched", |_| !lap.path(tree).join("f120").exists());
+    sync(&[&desk, &lap]);
+    desk.sh("sleep 4");
+    assert!(!mentions(&desk.status()["notices"], "mass"), "{tree}: {}", desk.status());
 }

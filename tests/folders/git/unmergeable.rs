@@ -1,6 +1,6 @@
 //! Repositories whose format kith cannot merge.
 
-use super::{git, repository};
+use super::{git, has_reftable, repository};
 use crate::folders::machine::{Machine, mentions, sync};
 
 /// Works in turns, then on both sides, and follows the advice. `files`: those that it names.
@@ -49,9 +49,8 @@ fn system_with_an_unknown_extension_each_side_keeps_its_own_until_one_gives_way(
 #[test]
 #[ignore = "system: needs git"]
 fn system_the_same_holds_for_reftable() {
-    let help = std::process::Command::new("git").args(["init", "-h"]).output().unwrap();
-    if !String::from_utf8_lossy(&help.stdout).contains("ref-format") {
-        return eprintln!("SKIPPED the reftable format needs git 2.45");
+    if !has_reftable() {
+        return;
     }
     split_and_mend(repository("--ref-format=reftable"), "index reftable/tables.list");
 

@@ -472,3 +472,21 @@ fn no_more_files_are_known_than_allowed() {
     let error = play.store.share(&play.path("f2"), &always).unwrap_err();
     assert!(error.to_string().contains("pieces.files_max"), "{error}");
 }
+
+#[test]
+fn a_stored_list_that_names_the_history_of_a_folder_is_not_served() {
+    let play = Play::new();
+    play.file("notes/.kin/old", b"deleted");
+    let file = play.share("notes");
+    assert_eq!(piece(&play.store, &file, 0).unwrap(), b"deleted");
+
+    // Sharing makes no such list, but the state of 0.6.0 may have one.
+    fs::rename(play.path("notes/.kin"), play.path("notes/.kith")).unwrap();
+    let stored = play.store.loaded(&file.file).unwrap().unwrap();
+    let mut loaded = stored.with_stamps(stored.stamps.clone());
+    loaded.manifest.entries[0].path = ".kith/old".into();
+    play.store.forget_cached(&file.file);
+    play.store.0.manifests.lock().insert(file.file, Arc::new(loaded));
+    assert!(matches!(piece(&play.store, &file, 0), Err(ReadError::Changed(_))));
+    assert!(!matches!(play.store.rehash(&file.file, &always), Rehashed::Same(_)));
+}
