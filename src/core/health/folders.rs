@@ -122,9 +122,9 @@ impl FolderFacts {
         let changes = quantity(safety.only_here, "change");
         let names = Vec::from_iter(self.member_ids().map(|id| facts.view.name(&id)));
         let reasons = members.iter().filter_map(|member| self.row.copy_on(member).reason());
-        let reasons = Vec::from_iter(reasons.filter(|one| {
-            matches!(one, Reason::Partial(_) | Reason::Older(_) | Reason::Silent(_))
-        }));
+        let reasons = Vec::from_iter(
+            reasons.filter(|one| matches!(one, Reason::Partial(_) | Reason::Silent(_))),
+        );
         let (why, remedy) = if self.row.receive_only && self.row.local.count > 0 {
             ("because this copy is receive-only".into(), "copy the files elsewhere, and revert it")
         } else if safety.excluded == safety.only_here {

@@ -282,13 +282,12 @@ impl FolderRow {
 
     fn unconfirmed(&self, holder: &MemberStatus) -> Vec<Reason> {
         let there = Some(holder.id);
-        let is_older = holder.observed.summary.mark == 0;
-        let partial = if is_older { Reason::Older(holder.id) } else { Reason::Partial(there) };
+        let has_stated = holder.observed.summary.mark > 0;
         let reasons = [
-            // An older version does not say whether its local changes only add files.
-            (holder.differing > 0 && (holder.lacks_files || is_older))
+            // Only a statement says whether its local changes just add files.
+            (holder.differing > 0 && (holder.lacks_files || !has_stated))
                 .then_some(Reason::Differs(there)),
-            self.behind(holder).or(holder.lacks_files.then_some(partial)),
+            self.behind(holder).or(holder.lacks_files.then_some(Reason::Partial(there))),
             self.unpublished.reason(None),
         ];
         reasons.into_iter().flatten().collect()

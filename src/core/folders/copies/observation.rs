@@ -61,7 +61,7 @@ impl Unpublished {
 /// A snapshot of what a holder has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
-    /// A number that grows with each change there. It is 0 for an older version.
+    /// A number that grows with each change there. It is 0 until the holder has stated one.
     pub mark: u64,
     /// When the holder was seen to have changed beyond that mark, if it was.
     pub changed_ms: Option<u64>,

@@ -18,8 +18,6 @@ pub enum Reason {
     Differs(Option<NodeId>),
     /// The device leaves files out.
     Partial(Option<NodeId>),
-    /// A member may do so, and its version does not say which.
-    Older(NodeId),
     /// Files there cannot be read.
     Unreadable(Option<NodeId>),
     /// Saves there are not published yet.
@@ -52,7 +50,7 @@ impl Reason {
             Wanted(_) | Differs(_) | Partial(_) | Unpublished(_) => true,
             Missing(..) | Orphans(..) | Behind(_) => true,
             Halted(_) | Scanning | Unreadable(_) | Uncompared(_) | Unreported(_) => false,
-            Older(_) | Unvouched(..) | Silent(_) | Offline(_) | NoSource => false,
+            Unvouched(..) | Silent(_) | Offline(_) | NoSource => false,
         }
     }
 
@@ -74,9 +72,6 @@ impl Reason {
             Reason::Orphans(id, count) => {
                 let files = quantity(count, "file");
                 format!("this device lacks {files} of the read-only copy on {}", name(id))
-            }
-            Reason::Older(id) => {
-                format!("{} runs an older version that does not say which files it keeps", name(id))
             }
             Reason::Behind(id) => format!("{} lacks changes", name(id)),
             Reason::Unreported(id) => format!("{} has not reported its backlog", name(id)),
