@@ -389,5 +389,5 @@ fn gitignore_applies_from_the_first_scan_and_litter_is_ignored_by_default() {
     assert_eq!(names(&lap.files()), [".gitignore"]);
     let options = desk.folder_json(&["set", "notes", "--ignore-litter", "false"]);
     assert!(options["gitignore"] == true && options["ignore_litter"] == false, "{options}");
-    assert!(lap.folder(&["set", "notes"]).contains("gitignore false, ignore-litter true"));
+    assert!(lap.folder(&["set", "notes"]).contains("gitignore true, ignore-litter true"));
 }
