@@ -24,6 +24,8 @@ struct Streak {
     since: Time,
     lasted: Duration,
     why: String,
+    /// Whether something below the path has changed since, which may have ended the cause.
+    is_stale: bool,
 }
 
 #[derive(Debug, Default)]
@@ -40,7 +42,12 @@ impl Streaks {
         for (path, why) in failed {
             let known = self.0.get(path).map(|streak| streak.since);
             if let Some(since) = known.or((self.0.len() < FOLLOWED_MAX).then_some(now)) {
-                let streak = Streak { since, lasted: now.since(since), why: why.to_owned() };
+                let streak = Streak {
+                    since,
+                    lasted: now.since(since),
+                    why: why.to_owned(),
+                    is_stale: false,
+                };
                 self.0.insert(path.clone(), streak);
             }
         }
@@ -88,14 +95,24 @@ impl Setbacks {
         if is_full {
             self.unfollowed = report.more_errors;
         }
-        if !report.errors.is_empty() && self.doubtful().next().is_some() {
+        let mut is_news = !report.errors.is_empty();
+        for directory in targets.iter().flat_map(|path| above(path)) {
+            if let Some(streak) = self.unreadable.0.get_mut(directory) {
+                (streak.is_stale, is_news) = (true, true);
+            }
+        }
+        if is_news && self.doubtful().next().is_some() {
             self.retry_at.get_or_insert(now + UNREADABLE_AFTER);
         }
     }
 
-    /// The paths that have only just failed. The root is left to the next full scan.
+    /// The paths that have only just failed, or changed since. The root is left to the next full scan.
     fn doubtful(&self) -> impl Iterator<Item = &FolderPath> {
-        let new = self.unreadable.0.iter().filter(|(_, streak)| streak.lasted < UNREADABLE_AFTER);
+        let new = self
+            .unreadable
+            .0
+            .iter()
+            .filter(|(_, streak)| streak.is_stale || streak.lasted < UNREADABLE_AFTER);
         new.map(|(path, _)| path).filter(|path| !path.is_empty())
     }
 
@@ -180,6 +197,18 @@ mod tests {
         assert_eq!(setbacks.retry_at, None);
         setbacks.scanned(&Scope::Paths(target("d")), &denied(0), at(7));
         assert_eq!(setbacks.unreadable(), None);
+    }
+
+    #[test]
+    fn a_change_below_a_failing_directory_has_it_tried_once_more() {
+        let mut setbacks = Setbacks::default();
+        setbacks.scanned(&FULL, &denied(2), at(0));
+        setbacks.take_due(at(5));
+        setbacks.scanned(&FULL, &denied(2), at(5));
+        setbacks.scanned(&Scope::Paths(target("d/0/file")), &denied(0), at(9));
+        assert_eq!(setbacks.take_due(at(14)), ["d/0".into()]);
+        setbacks.scanned(&Scope::Paths(target("d/0")), &denied(1), at(14));
+        assert_eq!(setbacks.retry_at, None);
     }
 
     #[test]

@@ -18,17 +18,11 @@ use super::super::git::{self, local, lock, packed, work_trees};
 use super::Scanner;
 use crate::pieces::place::split;
 
-/// A change of the packed references may have deleted any reference. Borrowed objects are reported
-/// under the `config`, because a failure among the objects would stop the references.
+/// A change of the packed references may have deleted any reference.
 pub(super) fn with_dependents(git: &GitDirs, mut targets: Vec<ScanTarget>) -> Vec<ScanTarget> {
     let dependents = Vec::from_iter(targets.iter().filter_map(|target| {
-        let file = git.file(&target.path)?;
-        let name = match file.class {
-            Class::PackedReferences => "refs",
-            _ if file.name == ALTERNATES => "config",
-            _ => return None,
-        };
-        Some(ScanTarget { path: file.sibling(name).into(), ..target.clone() })
+        let file = git.file(&target.path).filter(|file| file.class == Class::PackedReferences)?;
+        Some(ScanTarget { path: file.sibling("refs").into(), ..target.clone() })
     }));
     targets.extend(dependents);
     targets
@@ -70,6 +64,12 @@ impl Scanner<'_> {
         if let Err(error) = unless_gone(observed) {
             self.leave_alone(path, &error);
         }
+    }
+
+    /// Whether a path says where a repository borrows objects. That is reported under its `config`,
+    /// because a failure among the objects would stop the references.
+    pub(super) fn is_list_of_lenders(&self, path: &str) -> bool {
+        self.root.conditions.filter.git.file(path).is_some_and(|file| file.name == ALTERNATES)
     }
 
     pub(super) fn hide_withheld(&self, is_full: bool) {

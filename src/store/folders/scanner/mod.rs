@@ -249,7 +249,7 @@ impl<'a> Scanner<'a> {
             self.site().unselected.forget(&self.site().path(&path));
             self.observe_git_file(&path);
             // Its directory may have been left alone until now.
-            self.report.rescan |= self.is_rule_file(&path);
+            self.report.rescan |= self.is_rule_file(&path) || self.is_list_of_lenders(&path);
             if !above(&path).any(|above| walked.contains(above)) {
                 // The failure is reported if the scan finds something there.
                 let failed = |_: &mut Self, path: &str, error: &io::Error| {
