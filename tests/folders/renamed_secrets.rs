@@ -5,7 +5,7 @@ use std::io::Write;
 
 use serde_json::json;
 
-use crate::folders::machine::{Machine, names, running, share, sync};
+use crate::folders::machine::{Machine, names, running, share, sharing, sync};
 
 fn with_rules(rules: &str) -> [Machine; 2] {
     let [desk, nas] = running(["desk", "nas"]);
@@ -171,4 +171,19 @@ fn a_file_that_comes_back_from_the_history_is_synced_although_a_rule_matches_tha
     sync(&[&desk, &lap]);
     lap.write("back", "edit");
     desk.until_has("back", "edit");
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_private_file_that_is_put_into_an_excluded_directory_stays_here_when_that_is_included() {
+    let [desk, guest] = sharing(["desk", "guest"]);
+    desk.folder(&["exclude", "notes/drafts", "notes/key"]);
+    desk.write("drafts/plan", "public");
+    desk.write("key", "secret");
+    sync(&[&desk, &guest]);
+    desk.sh("cd notes; mv key drafts; mv drafts outlines");
+    sync(&[&desk, &guest]);
+    desk.folder(&["include", "notes/outlines"]);
+    sync(&[&desk, &guest]);
+    assert_eq!(names(&guest.files()), ["outlines/plan"]);
 }

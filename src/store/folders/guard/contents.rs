@@ -6,7 +6,7 @@
 use std::io;
 
 use kith_folders::filter::{is_draft, may_be_generated};
-use kith_folders::index::{above, join};
+use kith_folders::index::{above, is_within, join};
 use kith_os::{Meta, unless_gone};
 use kith_pieces::names::portable;
 
@@ -48,9 +48,12 @@ impl Site {
             let marks = guard.privacy.marks.of(&path);
             let is_known = marks.last().copied() == guard.outer_mark(&path, &meta);
             if has_room && !is_known && !self.is_unfinished(&path, &meta) {
+                // A private file that was put here stays so when the directory is included.
+                self.follow(guard, &path, &meta);
                 self.note_marks(guard, &path, &meta, None);
             }
         }
+        self.update_conditions(guard);
     }
 
     fn contents(&self, top: &str) -> io::Result<Vec<(String, Meta)>> {
@@ -80,13 +83,19 @@ impl Site {
         let inside = guard.privacy.marks.within(from).filter(|path| *path != from);
         let inside =
             Vec::from_iter(inside.filter(|path| self.is_in_held_directory(guard, path)).cloned());
-        if inside.is_empty() || !matches!(self.stat(from), Ok(None)) {
+        if inside.is_empty() || self.is_spelled_so(from).unwrap_or(false) {
             return;
         }
         for old in inside {
             let marks = &mut guard.privacy.marks;
             for mark in marks.of(&old).to_vec() {
-                marks.insert(&format!("{to}{}", &old[from.len()..]), mark);
+                // A file that looks like a private one elsewhere may be that one.
+                if marks
+                    .matching(mark)
+                    .all(|(_, other)| is_within(other, from) || is_within(other, to))
+                {
+                    marks.insert(&format!("{to}{}", &old[from.len()..]), mark);
+                }
             }
             marks.forget(&old);
         }
