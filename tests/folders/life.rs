@@ -21,7 +21,8 @@ use crate::folders::machine::{Machine, column, list, mentions, share, stopped};
 use crate::folders::mounts::Disk;
 
 /// The rules that always apply. Each machine has its own.
-const RULES: &str = "/.kithignore\n*.secret\n";
+/// The programs hide their `.gitignore` from git, but all machines need it.
+const RULES: &str = "/.kithignore\n*.secret\n!.gitignore\n";
 /// Rules that come and go.
 const EXTRA_RULES: [&str; 5] = ["", "b/\n", "*.jpg\n", "/a\n!c\n", ".hidden\ngröße\n"];
 const FAULTS: [&str; 10] =

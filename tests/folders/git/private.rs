@@ -54,7 +54,7 @@ fn system_a_repository_that_has_stored_a_private_file_waits_until_the_user_decid
         desk.start();
         desk.until("it says so again", |status| mentions(status, "git has stored a private file"));
         assert!(!has_secret(&lap));
-        assert_eq!(git(&lap, "git fsck --no-reflogs >&2; git log -1 --format=%s"), "rules\n");
+        assert_eq!(git(&lap, "git fsck --no-reflogs >&2; git log -1 --format=%s"), "first\n");
         git(
             &desk,
             "git reset -q HEAD~; git reflog expire --expire-unreachable=now --all; git gc -q --prune=now; save next",

@@ -10,8 +10,9 @@ use kith_folders::{CONFLICT_COPIES_MAX, git};
 
 use super::people::{Id, People, Stage, claimed_id, conflict_copies, content, places};
 use super::{LAP, Life, set_rules, windows};
+use crate::common::text;
 use crate::folders::contents;
-use crate::folders::machine::{Machine, disk_use, walk};
+use crate::folders::machine::{Machine, disk_use, list, walk};
 
 /// How long the folders may take to become equal after the last change.
 pub const REST: Duration = Duration::from_secs(150);
@@ -58,7 +59,9 @@ fn come_to_rest(life: &mut Life) {
             life.accept_losses(i);
         }
         let others = [1, 2].map(|step| &life.machines[(i + step) % 3]);
-        if life.machines[i].try_wait_for(&others, 3).code == Some(0) {
+        if life.machines[i].try_wait_for(&others, 3).code == Some(0)
+            && !include_private(&life.machines[i])
+        {
             successes += 1;
         } else {
             successes = 0;
@@ -70,6 +73,18 @@ fn come_to_rest(life: &mut Life) {
         let statuses = || life.machines.each_ref().map(|one| format!("{:#}", one.status()));
         assert!(begun.elapsed() < REST, "the folders are stuck:\n{}", statuses().join("\n"));
     }
+}
+
+/// Sends what renames have taken out of ignored directories. Returns whether there was any.
+fn include_private(machine: &Machine) -> bool {
+    let status = machine.status();
+    let paths = list(&status["withheld"]).iter().map(text);
+    let paths =
+        Vec::from_iter(paths.filter(|path| !path.ends_with(".secret") && !path.ends_with(".env")));
+    for path in &paths {
+        machine.folder(&["include", &format!("notes/{path}")]);
+    }
+    !paths.is_empty()
 }
 
 /// "Up to date" is true: the folders are equal as soon as `folder wait` says so.
@@ -103,13 +118,14 @@ fn check_equal(Life { machines, keeps_attributes, .. }: &Life) {
 /// Whether a line of [`contents`] is about a file that git keeps as it likes on each machine.
 fn is_stored_freely(line: &str) -> bool {
     let path = line.split(' ').next().unwrap_or(line);
-    git::GitDirs::default().is_local(path) || path.contains(".git/refs/")
+    let is_linked_index = path.contains(".git/worktrees/") && path.ends_with("/index");
+    git::GitDirs::default().is_local(path) || path.contains(".git/refs/") || is_linked_index
 }
 
 /// `git gc` gives each log a new date, which stays on its machine. The content must still be equal.
 fn without_date_of_log(line: String) -> String {
     match line.rsplit_once(' ') {
-        Some((rest, _)) if rest.contains(".git/logs/") => format!("{rest} 0"),
+        Some((rest, _)) if rest.contains(".git/") && rest.contains("/logs/") => format!("{rest} 0"),
         _ => line,
     }
 }
