@@ -6,7 +6,10 @@ use std::path::Path;
 use kith_store::folders::HeldBack;
 
 use crate::common::wait_until;
-use crate::folders::machine::{Machine, files_in, names, running, share, sharing, sync, walk};
+use crate::folders::machine::{
+    Machine, files_in, names, running, share, sharing, stopped, sync, walk,
+};
+use crate::folders::mounts::Disk;
 use crate::folders::sharing::assert_refused;
 
 /// A folder on the desk with an old version and each kind of file that is held back. Their names or
@@ -107,6 +110,43 @@ fn a_link_offers_no_held_back_file_even_while_kith_is_stopped() {
     // Rules that cannot be read let nothing out.
     fs::write(desk.path(".kith/private"), "damaged").expect("written");
     assert!(HeldBack::below(&desk.path("site"), &[]).is_err());
+}
+
+/// Saves an ignored file as an editor does, renames things, and shares before any scan.
+fn share_after_unseen_renames([desk, friend]: &mut [Machine; 2]) {
+    desk.write(".kithignore", "/site/key\n/site/notes\n/drafts\n");
+    for path in ["site/key", "site/notes", "drafts/plan"] {
+        desk.write(path, format!("hush in {path}"));
+    }
+    desk.write("site/index.html", "public");
+    desk.start();
+    friend.start();
+    desk.add(&[]);
+    desk.folder(&["rescan", "notes"]);
+    desk.folder(&["pause", "notes"]);
+    desk.sh("cd notes; echo hush, again >draft; mv draft site/key");
+    desk.sh("cd notes; mv site/notes plain; mv site old; mv drafts old/texts");
+    for (path, public) in [("notes", "old/index.html"), ("notes/old", "index.html")] {
+        let ticket = desk.node().tell(&["share", path]);
+        friend.node().tell(&["get", ticket.trim(), "--out", "got"]);
+        assert!(friend.at("got").join(public).exists());
+        assert_has_no_secret(&friend.at("got"));
+        friend.sh("rm -r got");
+    }
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_rename_that_no_scan_has_seen_hands_out_nothing() {
+    share_after_unseen_renames(&mut stopped(["desk", "friend"]));
+}
+
+#[test]
+#[ignore = "system: needs root, to mount a disk"]
+fn system_the_same_holds_on_a_disk_without_creation_times() {
+    let mut machines = stopped(["desk", "friend"]);
+    let Some(_disk) = Disk::stick(&machines[0].at("notes")) else { return };
+    share_after_unseen_renames(&mut machines);
 }
 
 #[test]

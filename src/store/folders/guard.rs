@@ -27,6 +27,7 @@ use kith_folders::{FolderId, OWN_DIRECTORY};
 use kith_os::{Dir, FileSystem, Meta, canonical, is_gone, unless_gone};
 use serde::{Deserialize, Serialize};
 
+pub(super) use self::marking::{entry_mark, file_mark};
 pub(super) use self::record::recorded_privacy;
 pub(super) use self::rules::{Covered, Replaced, link_to_rules};
 use super::site::Site;

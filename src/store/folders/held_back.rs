@@ -4,6 +4,7 @@
 //! The evidence comes from the disk and not from the daemon's state. So it is never out of date, and
 //! also covers paused folders, other profiles, and `share --link` while kith is stopped.
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
@@ -12,9 +13,11 @@ use kith_folders::filter::{
     Filter, GIT_EXCLUDE_FILE, GIT_RULES_FILE, Mark, Marks, RULES_BYTES_MAX, RULES_FILE, RuleTree,
     Rules, is_reserved,
 };
+use kith_folders::index::is_within;
 use kith_os::{Dir, Faults, File, Meta, Open, unless_gone};
+use kith_pieces::names::portable;
 
-use super::guard::{read_marker, recorded_privacy, resolved};
+use super::guard::{entry_mark, file_mark, read_marker, recorded_privacy, resolved};
 use super::root::holds_state;
 use crate::identity::KEY_FILE;
 use crate::paths;
@@ -40,6 +43,10 @@ struct FolderRules {
     marks: Marks,
     /// The rule files as they are now. The daemon may not have read them yet.
     current: Filter,
+    /// Whether some marks are from a disk that keeps no identity.
+    has_entry_marks: bool,
+    /// The new and the old paths of the directories whose renames no scan has recorded yet.
+    renamed: Vec<(String, String)>,
 }
 
 impl HeldBack {
@@ -55,13 +62,13 @@ impl HeldBack {
         let mut held = HeldBack { named: (named.into(), real.clone()), own, folders: Vec::new() };
         if real.is_dir() {
             for above in Vec::from_iter(real.ancestors().skip(1)).into_iter().rev() {
-                match held.enter(above) {
+                match held.descend(above) {
                     // This user may only pass through it.
                     Err(error) if error.kind() == ErrorKind::PermissionDenied => {}
                     entered => _ = entered?,
                 }
             }
-            held.enter(&real)?;
+            held.descend(&real)?;
         }
         Ok(held)
     }
@@ -75,16 +82,23 @@ impl HeldBack {
         {
             return Ok(Some(OWN));
         }
-        for folder in &self.folders {
+        for folder in &mut self.folders {
             let Some(path) = folder.path_of(&real) else { continue };
-            let filters = [&folder.recorded, &folder.current];
-            if filters.iter().any(|filter| filter.singles_out(&path, is_directory))
-                || folder.was_held_back(&real)?
-            {
+            if folder.holds_back(&path, is_directory) || folder.was_held_back(&path, &real)? {
                 return Ok(Some(RULED));
             }
         }
         Ok((is_directory && self.enter(&real)?).then_some(OWN))
+    }
+
+    /// Enters a directory that the user has named, or one above it.
+    fn descend(&mut self, real: &Path) -> io::Result<bool> {
+        for folder in &mut self.folders {
+            if let Some(path) = folder.path_of(real) {
+                folder.note_rename(&path, real, &Meta::of_path(real)?)?;
+            }
+        }
+        self.enter(real)
     }
 
     /// Reads what a directory says about its entries. Returns whether it is the state of a node.
@@ -95,8 +109,10 @@ impl HeldBack {
             self.folders.push(FolderRules {
                 root: path.into(),
                 recorded,
+                has_entry_marks: marks.has_entries(),
                 marks,
                 current: Filter::default(),
+                renamed: Vec::new(),
             });
         }
         for folder in &mut self.folders {
@@ -113,17 +129,51 @@ impl HeldBack {
 }
 
 impl FolderRules {
-    /// Whether a file was held back under another name. No scan may have seen the rename yet.
-    fn was_held_back(&self, real: &Path) -> io::Result<bool> {
+    fn holds_back(&self, path: &str, is_directory: bool) -> bool {
+        [&self.recorded, &self.current].iter().any(|filter| filter.singles_out(path, is_directory))
+    }
+
+    /// Whether a path was held back before it, or a directory above it, was renamed. The marks of a
+    /// file are not enough, because an editor may have replaced it since.
+    fn was_held_back(&mut self, path: &str, real: &Path) -> io::Result<bool> {
         if self.marks.is_empty() {
             return Ok(false);
         }
-        let meta = unless_gone(Meta::of_path(real))?;
-        let Some((meta, created_ns)) = meta.and_then(|meta| Some((meta, meta.created_ns?))) else {
-            return Ok(false);
-        };
-        let mut names = self.marks.matching(Mark::Identity(meta.inode, created_ns));
-        Ok(names.any(|(_, old)| self.recorded.singles_out(old, meta.is_dir())))
+        let Some(meta) = unless_gone(Meta::of_path(real))? else { return Ok(false) };
+        let mut former = BTreeSet::new();
+        if meta.is_dir() {
+            self.note_rename(path, real, &meta)?;
+        } else {
+            former = self.origins(identity(&meta).into_iter().chain(file_mark(&meta)));
+        }
+        let renamed = self.renamed.iter().filter(|(new, _)| is_within(path, new));
+        former.extend(renamed.map(|(new, old)| format!("{old}{}", &path[new.len()..])));
+        Ok(former.iter().any(|old| self.holds_back(old, meta.is_dir())))
+    }
+
+    /// Notes where a directory has come from.
+    fn note_rename(&mut self, path: &str, real: &Path, meta: &Meta) -> io::Result<()> {
+        let mut marks = Vec::from_iter(identity(meta));
+        if self.has_entry_marks {
+            let dir = Dir::open(real, &Faults::default())?;
+            for name in dir.list()? {
+                let entry = portable(&name).ok().zip(unless_gone(dir.stat(&name))?);
+                marks.extend(entry.map(|(name, meta)| entry_mark(&name, &meta)));
+            }
+        }
+        let origins = self.origins(marks).into_iter().filter(|old| old != path);
+        self.renamed.extend(origins.map(|old| (path.to_owned(), old)));
+        Ok(())
+    }
+
+    /// The paths that had these marks. What only looks like a path that is still there is a copy.
+    fn origins(&self, marks: impl IntoIterator<Item = Mark>) -> BTreeSet<String> {
+        let known = marks.into_iter().flat_map(|mark| self.marks.matching(mark));
+        let left = known.filter(|(mark, old)| {
+            matches!(mark, Mark::Identity(..))
+                || Meta::of_path(&paths::below(&self.root, old)).is_err()
+        });
+        left.map(|(_, old)| old.clone()).collect()
     }
 
     /// The path in the folder, unless it is outside. A rule also covers a name that cannot be synced.
@@ -131,6 +181,10 @@ impl FolderRules {
         let below = real.strip_prefix(&self.root).ok()?;
         Some(paths::shared(below).unwrap_or_else(|_| below.to_string_lossy().into_owned()))
     }
+}
+
+fn identity(meta: &Meta) -> Option<Mark> {
+    Some(Mark::Identity(meta.inode, meta.created_ns?))
 }
 
 /// Whether a path is the state or the key of a node, or lies in a folder's own directory. Other

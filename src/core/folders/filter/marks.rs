@@ -79,6 +79,11 @@ impl Marks {
         self.by_mark.is_empty()
     }
 
+    /// Whether any directory is marked by its entries.
+    pub fn has_entries(&self) -> bool {
+        self.by_mark.iter().any(|(mark, _)| mark.is_entry())
+    }
+
     /// The number of marked paths.
     pub fn len(&self) -> usize {
         self.by_path.len()

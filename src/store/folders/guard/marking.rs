@@ -25,8 +25,13 @@ fn size_and_date(meta: &Meta) -> impl Iterator<Item = u8> {
 }
 
 /// The mark that an entry gives its directory, on a disk that keeps no identity.
-pub(super) fn entry_mark(name: &str, meta: &Meta) -> Mark {
+pub(in crate::folders) fn entry_mark(name: &str, meta: &Meta) -> Mark {
     Mark::Entry(fnv1a(size_and_date(meta).chain(name.bytes())))
+}
+
+/// The mark of a file on such a disk, as far as its metadata tells.
+pub(in crate::folders) fn file_mark(meta: &Meta) -> Option<Mark> {
+    (!meta.is_dir()).then(|| Mark::Content(fnv1a(size_and_date(meta)), None))
 }
 
 impl Guard {
@@ -34,7 +39,7 @@ impl Guard {
     pub(super) fn outer_mark(&self, path: &str, meta: &Meta) -> Option<Mark> {
         match meta.created_ns.filter(|_| self.saved.anchors.keeps_identity(path)) {
             Some(created_ns) => Some(Mark::Identity(meta.inode, created_ns)),
-            None => (!meta.is_dir()).then(|| Mark::Content(fnv1a(size_and_date(meta)), None)),
+            None => file_mark(meta),
         }
     }
 }
