@@ -166,6 +166,24 @@ fn a_directory_with_files_is_joined_only_with_merge() {
 
 #[test]
 #[ignore = "full: slow"]
+fn rules_and_the_files_that_they_ignore_need_no_merge() {
+    let [desk, lap] = running(["desk", "lap"]);
+    desk.write("note", "text");
+    desk.add(&[]);
+    for (path, text) in [(".kithignore", "build/\n"), ("build/a.o", "built"), ("taxes", "mine")] {
+        lap.write(path, text);
+    }
+    let ticket = desk.folder(&["ticket", "notes"]);
+    assert_refused(lap.try_folder(&["join", ticket.trim(), "notes"]), "--merge");
+    lap.sh("rm notes/taxes");
+    lap.folder(&["join", ticket.trim(), "notes"]);
+    lap.until_has("note", "text");
+    lap.wait_for(&[&desk]);
+    assert!(!desk.path("build").exists());
+}
+
+#[test]
+#[ignore = "full: slow"]
 fn a_reader_that_is_offered_write_access_holds_what_it_has_changed() {
     let [desk, lap] = running(["desk", "lap"]);
     desk.write("shared", "text");

@@ -3,10 +3,11 @@
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use kith_folders::filter::Selection;
+use kith_folders::filter::{RULES_BYTES_MAX, RULES_FILE, Rules, Selection, is_cache};
 use kith_folders::sharing::{FALLBACK_NAME, Offer, directory_name};
 use kith_folders::{FolderId, FolderKey};
 use kith_os::{Dir, name, unless_gone};
+use kith_pieces::names::portable;
 
 use super::admin::unusable;
 use super::guard::{last_synced_ms, read_marker};
@@ -95,7 +96,7 @@ impl FolderStore {
         Err(unusable(&parent.join(name))(ErrorKind::AlreadyExists.into()))
     }
 
-    /// Whether a directory is empty, is marked as a folder, or is the one in which this folder was left.
+    /// Whether a directory has nothing to send, is marked as a folder, or is the one in which this folder was left.
     pub(super) fn is_vacant_or_copy(
         &self,
         root: &Dir,
@@ -104,14 +105,34 @@ impl FolderStore {
     ) -> io::Result<bool> {
         let left_ms = self.0.shared.tables.item(id, Item::Generation).map_err(io::Error::other)?;
         let was_left = left_ms.is_some() && unless_gone(last_synced_ms(root))? == left_ms;
-        Ok(was_left || read_marker(root)?.is_some() || is_empty(path)?)
+        Ok(was_left || read_marker(root)?.is_some() || has_only_ignored(root, path)?)
     }
+}
+
+/// Whether a directory has just its rules, and what they ignore. People write these before they join.
+fn has_only_ignored(root: &Dir, path: &Path) -> io::Result<bool> {
+    let Some(file) = unless_gone(root.open_file(RULES_FILE.as_bytes()))? else {
+        return is_empty(path);
+    };
+    let Ok(rules) = Rules::parse(&file.read_at_most(RULES_BYTES_MAX + 1)?) else {
+        return Ok(false);
+    };
+    for real in root.list()? {
+        let is_directory = root.stat(&real)?.is_dir();
+        let stays = |name: String| {
+            name == RULES_FILE || is_cache(&name) || rules.ignores(&name, is_directory)
+        };
+        if !portable(&real).is_ok_and(stays) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// What a file manager leaves in a directory that was only looked at does not count. A new folder ignores it.
 fn is_empty(directory: &Path) -> io::Result<bool> {
     for entry in directory.read_dir()? {
-        if !entry?.file_name().to_str().is_some_and(kith_folders::filter::is_cache) {
+        if !entry?.file_name().to_str().is_some_and(is_cache) {
             return Ok(false);
         }
     }
