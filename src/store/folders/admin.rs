@@ -202,6 +202,7 @@ impl FolderStore {
             (Item::Guard, encode(&guard)),
             (Item::Privacy, encode(&privacy)),
             (Item::WorkTrees, encode(&BTreeMap::<String, BTreeSet<String>>::new())),
+            (Item::SyncsRecords, encode(&true)),
             (Item::Generation, encode(&0u64)),
         ];
         tables.put_folder(&folder, &[&options.items()[..], &items].concat())?;

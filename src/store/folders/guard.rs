@@ -116,6 +116,8 @@ pub(super) struct Guard {
     found_private: BTreeSet<String>,
     tracked: tracked::Tracked,
     unknown_repositories: BTreeSet<String>,
+    /// See [`Item::SyncsRecords`].
+    syncs_records: bool,
     conditions: Arc<ScanConditions>,
 }
 
@@ -134,6 +136,7 @@ impl Guard {
             privacy,
             privacy_dirty: has_root_texts,
             generation: tables.item(id, Item::Generation)?.unwrap_or(0),
+            syncs_records: tables.item(id, Item::SyncsRecords)?.unwrap_or(false),
             tracked: tracked::Tracked::load(tables, id)?,
             ..Guard::default()
         })

@@ -25,7 +25,7 @@ const ALICE: NodeId = NodeId([0xa1; 32]);
 struct Released {
     store: FolderStore,
     folder: OpenFolder,
-    _home: TempDir,
+    home: TempDir,
 }
 
 impl Released {
@@ -55,7 +55,7 @@ impl Released {
             FolderStore::open(Some(home.path()), Vec::new(), Faults::when(|_| false)).unwrap();
         assert_eq!(aside, None);
         let folder = store.recall(&KEY.id()).unwrap();
-        Released { store, folder, _home: home }
+        Released { store, folder, home }
     }
 
     /// What a full scan finds, and why it holds changes.
@@ -122,4 +122,18 @@ fn parked_entries_and_withheld_paths_are_read() {
 fn the_numbers_in_the_folder_are_compared_with_its_rows() {
     assert_eq!(Released::open(8, 1).scan().1, [HoldReason::Restored]);
     assert_eq!(Released::open(9, 2).scan().1, [HoldReason::Restored]);
+}
+
+#[test]
+fn the_linked_work_trees_of_a_released_folder_stay_here_and_new_ones_are_synced() {
+    let released = Released::open(9, 1);
+    let is_synced = |name: &str| {
+        let record = released.home.path().join("f/.git/worktrees").join(name);
+        fs::create_dir_all(&record).unwrap();
+        fs::write(record.join("HEAD"), "ref: refs/heads/side\n").unwrap();
+        let head = format!(".git/worktrees/{name}/HEAD");
+        released.scan().0.iter().any(|found| *found.path == head)
+    };
+    assert_eq!([is_synced("old"), is_synced("new"), is_synced("old")], [false, true, false]);
+    assert_eq!(released.store.left_out(&KEY.id()).withheld, [".git/worktrees/old", "secret"]);
 }

@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
+use kith_folders::entry::Kind;
 use kith_folders::filter::RuleVersions;
 use kith_folders::git::GitDirs;
 use kith_folders::git::config::{has_unknown_format, is_mirror, is_of_repository};
@@ -10,7 +11,9 @@ use kith_folders::index::join;
 
 use super::super::git::{read, row};
 use super::super::site::Site;
+use super::super::tables::Item;
 use super::Guard;
+use crate::database::DbError;
 
 impl Site {
     /// Whether a directory has what git itself looks for, and git's `config`.
@@ -64,6 +67,32 @@ impl Site {
                 self.change_git(guard, |git| _ = git.unnamed.remove(directory));
             }
         }
+    }
+
+    /// Keeps the record of a linked work tree here if it is from before records were synced. Two
+    /// devices often have work trees of one name, whose records would stop their repository.
+    pub fn keep_unsynced_record(&self, directory: &str) -> io::Result<()> {
+        let guard = &mut *self.guard.lock();
+        if guard.syncs_records {
+            return Ok(());
+        }
+        let head = join(directory, "HEAD");
+        if self.git().file(&head).is_some_and(|file| file.record == Some(directory))
+            && !self.has_synced(directory, Kind::has_content)?
+        {
+            self.withhold(guard, &[directory.to_owned()])?;
+        }
+        Ok(())
+    }
+
+    /// Follows a scan of the whole folder, which has seen all such records.
+    pub fn sync_new_records(&self) -> Result<(), DbError> {
+        let guard = &mut *self.guard.lock();
+        if !guard.syncs_records && !guard.saved.anchors.waits_for_mounts() {
+            self.tables().put_item(&self.id, Item::SyncsRecords, &true)?;
+            guard.syncs_records = true;
+        }
+        Ok(())
     }
 
     /// Notes what the `config` of a repository says about its files.

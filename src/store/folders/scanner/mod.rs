@@ -153,6 +153,7 @@ impl<'a> Scanner<'a> {
             site.skipped.end_scan();
             site.unselected.end_scan();
             scanner.withhold()?;
+            site.sync_new_records().map_err(index_stop)?;
         }
         scanner.send(Vec::new())?;
         scanner.hide_withheld(full);
@@ -381,6 +382,12 @@ impl<'a> Scanner<'a> {
 
     /// Compares a directory entry with the index. Returns whether it is a directory to walk.
     fn compare(&mut self, path: &str, meta: &Meta) -> bool {
+        if meta.is_dir()
+            && let Err(error) = self.site().keep_unsynced_record(path)
+        {
+            self.leave_alone(path, &error);
+            return false;
+        }
         self.follow_marks(path, meta);
         if meta.is_file() {
             self.observe_git_file(path);

@@ -116,6 +116,8 @@ pub(super) enum Item {
     Emptied = 27,
     /// [`FolderState::named`], as JSON. Further state goes there, and needs no item of its own.
     Named = 28,
+    /// Whether new records of linked work trees are synced. Up to format 9, none was.
+    SyncsRecords = 29,
     /// The rule files, the options for ignoring, and how to recognise private files.
     Privacy = 12,
 }
