@@ -114,6 +114,7 @@ struct Share {
     since_ms: u64,
     progress: Arc<Progress>,
     left_out: Vec<String>,
+    missed: u64,
     replaced: Vec<FileId>,
 }
 

@@ -196,6 +196,7 @@ pub fn fetching(transfer: u64) -> Transfer {
         ticket: Some(ticket(10)),
         since_ms: 1_700_000_000_000,
         left_out: vec![],
+        missed: 0,
         replaced: vec![],
         receivers: vec![],
     }

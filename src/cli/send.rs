@@ -14,6 +14,7 @@ use kith_os::shell::expand_wildcards;
 use kith_pieces::deliveries::DeliveryState;
 use kith_pieces::ticket::Ticket;
 use kith_text::program::KITH;
+use kith_text::quantity;
 use serde::Serialize;
 
 use super::args::{Flags, Follow, MsgArgs, Progress, PushArgs, SendArgs};
@@ -81,8 +82,23 @@ pub fn send(flags: &Flags, args: &SendArgs) -> Result<(), CliError> {
     recipients::send_to_all(
         names,
         |to| offer(&client, args, &paths, to),
-        |sent| finish(&client, args, sent, *begun.get_or_insert_with(begin_waiting), is_list),
+        |sent| {
+            let whole = check_whole(&sent.shared)
+                .map_err(|error| error.in_json(args.progress == Progress::Json));
+            let finished =
+                finish(&client, args, sent, *begun.get_or_insert_with(begin_waiting), is_list);
+            CliError::gravest([finished, whole].into_iter())
+        },
     )
+}
+
+/// Fails if a directory was sent without a file that belongs to it.
+fn check_whole(shared: &[Transfer]) -> Result<(), CliError> {
+    let Some(partial) = shared.iter().find(|one| one.missed > 0) else { return Ok(()) };
+    let what = format!("{} was sent without {}", partial.name, quantity(partial.missed, "path"));
+    let error =
+        CliError::new(Exit::Failed, what, String::new(), "remove the cause, and send it again");
+    Err(error.because(partial.left_out.clone()))
 }
 
 /// Makes Ctrl-C say that the files are sent, and returns the time.
@@ -170,7 +186,8 @@ fn finish(
         (false, true) => states(client, message, 0)?,
         (false, false) => return tell_of_arrival(client, message, args, begun, is_list),
     };
-    let verdict = if args.wait { verdict(&deliveries, is_list) } else { Ok(()) };
+    let check = if args.wait { verdict } else { check_none_failed };
+    let verdict = check(&deliveries, is_list);
     if args.json {
         let files = shared.into_iter().map(files::shared).collect::<Result<_, _>>()?;
         print(&json(SendOutput { letter, files, deliveries }, true)?)?;
@@ -208,6 +225,7 @@ fn tell_of_arrival(
         files = settle(Instant::now())?;
     }
     let Some(name) = files.first().map(table::other_end) else { return verdict(&files, is_list) };
+    check_none_failed(&files, is_list)?;
     print(&match files.iter().find(|file| !file.held && file.state != DeliveryState::Received) {
         None if is_list => format!("{name} has the files, and no longer needs this device\n"),
         None => format!("{name} has the files; this device may be switched off\n"),
@@ -273,13 +291,18 @@ fn show(file: &Delivery, progress: Progress, is_list: bool) -> Result<(), CliErr
     Ok(())
 }
 
+fn check_none_failed(files: &[Delivery], is_list: bool) -> Result<(), CliError> {
+    let Some(file) = files.iter().find(|file| file.state == DeliveryState::Failed) else {
+        return Ok(());
+    };
+    let what = format!("{} was not received", subject(file, is_list));
+    let remedy = if file.removed { "" } else { "send it again" };
+    Err(CliError::new(Exit::Failed, what, file.why.clone(), remedy))
+}
+
 /// Fails unless all files are received.
 fn verdict(files: &[Delivery], is_list: bool) -> Result<(), CliError> {
-    if let Some(file) = files.iter().find(|file| file.state == DeliveryState::Failed) {
-        let what = format!("{} was not received", subject(file, is_list));
-        let remedy = if file.removed { "" } else { "send it again" };
-        return Err(CliError::new(Exit::Failed, what, file.why.clone(), remedy));
-    }
+    check_none_failed(files, is_list)?;
     if let Some(file) = files.iter().find(|file| !file.state.is_over()) {
         let why = format!("{} is still {}", subject(file, is_list), table::delivery_state(file));
         let remedy = format!("it can still be received; {KITH} transfers shows its state");

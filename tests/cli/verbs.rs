@@ -33,7 +33,7 @@ fn every_verb_that_shows_something_has_json() {
                   delivered_ms read_ms expires_ms";
     let transfer = "transfer kind phase file_id name path bytes bytes_done bytes_received pieces pieces_done \
                     bytes_per_second eta_s bottleneck unheld sources ticket problem seconds verified since_ms left_out \
-                    replaced receivers";
+                    missed replaced receivers";
     assert_eq!(told(&alice, &["share", &path]), "ticket file_id size pieces left_out replaced");
     let shared: Value = alice.json("pieces");
     let ticket = shared["pieces"][0]["ticket"].as_str().expect("a ticket");

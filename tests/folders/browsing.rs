@@ -116,7 +116,9 @@ fn what_an_absent_member_has_is_unknown_and_not_missing() {
     assert_refused(lap.try_folder(&["cat", "notes/a/b"]), "nas is offline");
     assert_refused(lap.try_folder(&["cat", "notes/a/b"]), "keeps the whole folder: nas");
     assert_refused(lap.try_folder(&["ls", "notes/a"]), "nas is offline");
-    assert!(lap.folder(&["ls", "notes/"]).contains("nas is offline, so files may be missing"));
+    let partial = lap.try_folder(&["ls", "notes/"]);
+    assert!(partial.stdout.contains("nas is offline, so files may be missing"), "{partial:?}");
+    assert_eq!([partial.code, lap.try_folder(&["ls", "notes/", "--json"]).code], [Some(1); 2]);
 
     lap.folder(&["include", "notes"]);
     assert_refused(lap.try_folder(&["ls", "notes/a"]), "nas is offline");
@@ -134,7 +136,7 @@ fn a_path_that_no_member_keeps_is_unknown_and_a_directory_says_what_is_where() {
     lap.folder(&["exclude", "notes/c"]);
     lap.write("c/d/mine", "mine");
     lap.write("c/top", "1");
-    let shown = lap.folder(&["ls", "notes/c"]);
+    let shown = lap.try_folder(&["ls", "notes/c"]).stdout;
     assert!(shown.contains("4 B here, 4 B on nas"), "{shown}");
     assert!(shown.contains("at least 2 files, 5 B"), "{shown}");
 }
@@ -146,7 +148,9 @@ fn what_a_member_cannot_read_is_unknown_and_not_missing() {
     nas.fail_disk("1000 list");
     nas.sh("mkdir trip && echo Lisbon >trip/tram && mv trip notes/a");
     let finds = |machine: &Machine, text: &str| {
-        wait_until(text, || machine.folder(&["ls", "notes/", "--find", "tram"]).contains(text))
+        wait_until(text, || {
+            machine.try_folder(&["ls", "notes/", "--find", "tram"]).stdout.contains(text)
+        })
     };
     finds(&lap, "nas cannot read some of its files");
     finds(&nas, "nas cannot read some of its files");
@@ -265,7 +269,8 @@ fn an_offer_shows_its_size_and_files_until_it_is_unshared() {
     assert!(lap.files().is_empty());
     nas.folder(&["unshare", "notes", "--with", &lap.id]);
     lap.until("it is unshared", |status| status["restriction"] == "excluded");
-    assert!(list(&ls(&lap, &["notes/"])["entries"]).is_empty());
+    let listed = lap.try_folder(&["ls", "notes/", "--json"]);
+    assert!(listed.code == Some(1) && listed.stdout.contains(r#""entries": []"#), "{listed:?}");
     assert_refused(lap.try_folder(&["cat", "notes/2024/a"]), "nas no longer shares");
 }
 

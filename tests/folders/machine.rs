@@ -275,10 +275,10 @@ impl Machine {
         self.until("it has met a member", |status| !list(&status["with"]).is_empty());
     }
 
-    /// Runs `folder wait` for these members with a timeout in seconds.
+    /// Waits until these members have all that they select, with a timeout in seconds.
     pub fn try_wait_for(&self, members: &[&Machine], seconds: u64) -> Done {
         let timeout = seconds.to_string();
-        let mut args = vec!["wait", "--timeout", &timeout];
+        let mut args = vec!["wait", "--allow-only-here", "--timeout", &timeout];
         args.extend(members.iter().flat_map(|member| ["--for", &member.id]));
         self.try_folder(&args)
     }

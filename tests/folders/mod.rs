@@ -19,6 +19,7 @@ mod life;
 mod liveness;
 mod machine;
 pub mod mounts;
+mod only_here;
 mod paths;
 mod platforms;
 mod privacy;

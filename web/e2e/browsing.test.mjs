@@ -54,7 +54,7 @@ test("an offer shows its size, and only the checked directories are downloaded",
   await inspect(visit, "choose");
   await page.click("dialog [type=submit]");
   await until("june has arrived", () => existsSync(mine(five, "2024/june/hill.jpg")), SYNC_MS);
-  await five.bob.ask("folder", "wait", "photos");
+  await five.bob.ask("folder", "wait", "photos", "--allow-only-here");
   assert.deepEqual([readdirSync(mine(five)).toSorted(), readdirSync(mine(five, "2024"))], [[".kith", "2024"], ["june"]]);
 }));
 
@@ -105,7 +105,7 @@ test("the grid turns embedded thumbnails upright, falls back to the picture, and
 
   await page.click("[name=grid]");
   writeFileSync(theirs(five, "2023/camera/upright.jpg"), readFileSync(theirs(five, "2023/camera/turned.jpg")));
-  await five.bob.ask("folder", "wait", "photos");
+  await five.bob.ask("folder", "wait", "photos", "--allow-only-here");
   await page.click("[name=grid]");
   assert.equal(await redSide("upright"), "top");
 }));
@@ -153,7 +153,7 @@ test("text, SVG and old versions are shown as text, and run nothing", world.page
   await entry(page, "2024/notes.txt").locator(".keep").click();
   await page.waitForSelector('[data-entry="2024/notes.txt"][data-here=all]');
   writeFileSync(mine(five, "2024/notes.txt"), "second\n");
-  await five.alice.ask("folder", "wait", "photos");
+  await five.alice.ask("folder", "wait", "photos", "--allow-only-here");
   await entry(page, "2024/notes.txt").locator(".versions").click();
   await page.click('dialog li:has-text("Version 1") .view');
   await page.waitForSelector('.stage pre:has-text("first <b>draft</b>")');
@@ -179,7 +179,7 @@ test("a typed path is looked up, and a file's status says why it is not synced",
     await page.keyboard.press("Escape");
   }
   for (const name of ["<b>.env", "caf\u00e9.env"]) writeFileSync(mine(five, name), name);
-  await five.alice.ask("folder", "wait", "photos");
+  await five.alice.ask("folder", "wait", "photos", "--allow-only-here");
   await visit.tab("folders");
   await page.click("[data-folder] > details > summary");
   await submit(".versions", "cafe\u0301.env", 'li:has-text("Current version")');
@@ -211,7 +211,7 @@ test("a directory and the folder are freed and still sync, and a holder that is 
   assert.deepEqual([existsSync(mine(five, "2024/june")), existsSync(theirs(five, "2024/june/hill.jpg"))], [false, true]);
   mkdirSync(mine(five, "2024/june"));
   writeFileSync(mine(five, "2024/june/later.txt"), "later");
-  await five.alice.ask("folder", "wait", "photos");
+  await five.alice.ask("folder", "wait", "photos", "--allow-only-here");
   assert.ok(existsSync(theirs(five, "2024/june/later.txt")));
 
   await page.click(".crumbs a");

@@ -132,7 +132,7 @@ export class World {
     file("holiday.tar", { bytes: 734_003_200, pieces: 700, pieces_held: 700 });
     file("notes.pdf", { served: false, receivers: [], problem: "it was changed on the disk; share it again" });
     file("film", { name: "film.mkv", bytes: 1_073_741_824, pieces: 1024, pieces_held: 420, bytes_given: 0, receivers: [], holders: [bob, carol].filter(Boolean) });
-    const base = { file_id: film, left_out: [], bottleneck: null, sources: [], ticket, problem: null, seconds: 12.4, verified: false, since_ms: Date.now() - 12_400, left_out: [], receivers: [], unheld: false, bytes_received: 0 };
+    const base = { file_id: film, left_out: [], missed: 0, bottleneck: null, sources: [], ticket, problem: null, seconds: 12.4, verified: false, since_ms: Date.now() - 12_400, left_out: [], receivers: [], unheld: false, bytes_received: 0 };
     const source = (id, pieces, rate, lies = 0) => ({ id, pieces, bytes: pieces << 20, bytes_per_second: rate, asked: 4, lies });
     this.transfers.set(1, { ...base, transfer: 1, kind: "share", phase: "done", receivers, name: "holiday.tar", path: "/srv/share/holiday.tar", bytes: 734_003_200, bytes_done: 734_003_200, pieces: 700, pieces_done: 700, bytes_per_second: 0, eta_s: null, verified: true });
     this.transfers.set(2, { ...base, transfer: 2, kind: "get", phase: "fetching", name: "film.mkv", path: "/srv/film.mkv", bytes: 1_073_741_824, bytes_done: 440_401_920, pieces: 1024, pieces_done: 420, bytes_per_second: 8_400_000, eta_s: 75, bottleneck: "rate of the peers", sources: [source(bob, 290, 5_200_000), source(carol, 130, 3_200_000, 1)].filter((s) => s.id) });

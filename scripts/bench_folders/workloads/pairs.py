@@ -171,7 +171,7 @@ class Kith(Pair):
         self.wait(lambda: self.scanned("a"))
         self.command("b", "folder", "join", self.ticket, self.copy, "--on-demand")
         self.wait(lambda: self.ask("a", "folders")["folders"][0]["members"])
-        self.command("a", "folder", "wait")
+        self.wait(lambda: self.ask("a", "folders")["folders"][0]["members"][0]["backlog"] == 0)
 
     def scanned(self, side: str) -> int | None:
         for folder in self.ask(side, "folders").get("folders", []):

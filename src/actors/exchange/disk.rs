@@ -133,6 +133,7 @@ impl Exchange {
             }
             if let (Ok(shared), Some(share)) = (&answer, exchange.shares.get_mut(&transfer)) {
                 share.left_out.clone_from(&shared.left_out);
+                share.missed = shared.missed;
                 share.replaced.clone_from(&shared.replaced);
             }
             exchange.hashed_so_far(transfer, ctx);

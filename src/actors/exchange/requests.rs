@@ -48,6 +48,7 @@ impl Handler<ShareMessage> for Exchange {
             since_ms: unix_ms(),
             progress: Arc::default(),
             left_out: Vec::new(),
+            missed: 0,
             replaced: Vec::new(),
         };
         self.shares.insert(transfer, share);

@@ -133,6 +133,7 @@ impl Folders {
         row.stopped = self.unreadable.get(&id).cloned().map(StopReason::Disk).or(row.stopped);
         self.store.add_excluded_files(&id, &mut row.safety);
         row.usable_bytes = self.store.usable_bytes(&id);
+        row.private = self.store.private_paths(&id);
         row.stalled = self.events.disks.get(&id).into_iter().flatten().any(StallWatch::is_stalled);
         row
     }

@@ -40,6 +40,8 @@ pub struct Transfer {
     pub since_ms: u64,
     /// What was left out of a shared directory, and why; at most 16 lines. Hostile text until it is escaped.
     pub left_out: Vec<String>,
+    /// How many paths were left out although they should have been shared, such as unreadable files.
+    pub missed: u64,
     /// Files that were shared from the same path before, with other content. Their tickets are void.
     pub replaced: Vec<FileId>,
     /// The peers that got pieces of the file from here, the fastest first.

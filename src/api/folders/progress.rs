@@ -27,6 +27,9 @@ pub(super) enum Obstacle {
     /// The user has named a node that is not a member.
     #[error("{0} is not a member")]
     NotMember(String),
+    /// Files that no rule ignores have no other copy.
+    #[error("some files are only on this device: {}", .0.join("; "))]
+    OnlyHere(Vec<String>),
 }
 
 impl Obstacle {
@@ -46,6 +49,9 @@ impl Obstacle {
             Obstacle::NotMember(_) => {
                 format!("{KITH} folder members NAME lists members and offers")
             }
+            Obstacle::OnlyHere(_) => format!(
+                "{KITH} folder why PATH says what a file needs; --allow-only-here waits just for the others"
+            ),
         }
     }
 }
@@ -117,6 +123,7 @@ pub(super) fn warnings(folder: &Folder, chosen: &[HexId]) -> Vec<String> {
         NoticeKind::Busy,
         NoticeKind::Diverged,
         NoticeKind::Stalled,
+        NoticeKind::Unreadable,
         NoticeKind::Uncopyable,
         NoticeKind::Withheld,
         NoticeKind::Excluded,
@@ -126,25 +133,58 @@ pub(super) fn warnings(folder: &Folder, chosen: &[HexId]) -> Vec<String> {
     let notices = folder.notices.iter().filter(|notice| relevant.contains(&notice.kind));
     let mut warnings: Vec<String> = notices.map(|notice| notice.text.clone()).collect();
     warnings.extend(unanswered(folder).filter(|_| chosen.is_empty()).map(|open| open.text));
-    if !folder.left_out.is_empty() {
-        let files = match folder.left_out.len() {
-            count @ SKIPPED_MAX.. => format!(
-                "{} and at least {} more",
-                first_few(&folder.left_out[..ITEMS_NAMED]),
-                count - ITEMS_NAMED
-            ),
-            _ => first_few(&folder.left_out),
-        };
-        warnings.push(format!("not synced: {files}"));
-    }
-    let only_here = folder.safety.only_here;
-    if only_here > 0 {
-        warnings.push(format!("no other device has confirmed {}", quantity(only_here, "file")));
-    }
+    warnings.extend(left_out(folder));
+    warnings.extend(unconfirmed(folder));
     let confirmed = members(folder, chosen).into_iter().filter(|member| member.backlog == Some(0));
     warnings
         .extend(confirmed.filter_map(|member| lag(folder, member).or_else(|| unreached(member))));
     warnings
+}
+
+/// The files that no rule ignores, and of which no other device is known to have a copy.
+pub(super) fn only_here(folder: &Folder, row: &FolderRow) -> Vec<String> {
+    let mut lines = Vec::new();
+    if omits_files(folder, row) {
+        let general = || Reason::Unreadable(None).describe(&|id| id.short());
+        lines.push(left_out(folder).unwrap_or_else(general));
+    }
+    lines.extend(unconfirmed(folder));
+    for (state, paths) in [("excluded", &folder.unselected), ("private", &row.private)] {
+        lines.extend((!paths.is_empty()).then(|| format!("{state}: {}", first_few(paths))));
+    }
+    lines
+}
+
+/// Whether those files stay only here until the user acts.
+pub(super) fn stay_only_here(folder: &Folder, row: &FolderRow) -> bool {
+    !row.may_get_copies()
+        || omits_files(folder, row)
+        || !folder.unselected.is_empty()
+        || !row.private.is_empty()
+}
+
+/// A repository that borrows objects also counts as unreadable, although all its files are synced.
+fn omits_files(folder: &Folder, row: &FolderRow) -> bool {
+    row.unpublished.is_unreadable
+        && (!folder.left_out.is_empty() || row.limit_reached || !row.uncopyable.is_empty())
+}
+
+fn left_out(folder: &Folder) -> Option<String> {
+    let files = match folder.left_out.len() {
+        0 => return None,
+        count @ SKIPPED_MAX.. => format!(
+            "{} and at least {} more",
+            first_few(&folder.left_out[..ITEMS_NAMED]),
+            count - ITEMS_NAMED
+        ),
+        _ => first_few(&folder.left_out),
+    };
+    Some(format!("not synced: {files}"))
+}
+
+fn unconfirmed(folder: &Folder) -> Option<String> {
+    let count = folder.safety.only_here;
+    (count > 0).then(|| format!("no other device has confirmed {}", quantity(count, "file")))
 }
 
 /// Other members write to a replica while this node is away, so what it has confirmed earlier is not enough.

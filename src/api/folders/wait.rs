@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::control::act;
 use super::list::{described, shown};
-use super::progress::{Obstacle, check_running, pending, warnings};
+use super::progress::{Obstacle, check_running, only_here, pending, stay_only_here, warnings};
 use super::{Folder, FolderMember, find};
 use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
@@ -29,11 +29,14 @@ pub const WAIT_TIMEOUT_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1000;
 const POLL: Duration = Duration::from_millis(50);
 /// How long a node that has just joined may take to appear as a member.
 const JOIN_GRACE: Duration = Duration::from_secs(3);
+/// How long the last confirmations may take to follow a member's report that it lacks nothing.
+const CONFIRM_GRACE: Duration = Duration::from_secs(2);
 
 operations! {
     /// Scans folders, and waits until their changes are on the disks of their members
     ///
-    /// On a receive-only copy, it waits until this node has received everything.
+    /// On a receive-only copy, it waits until this node has received everything. It fails while a file that no rule
+    /// ignores has no copy on another device.
     wait_for_folders: post "/api/v1/folders/wait" (AskFolderWait) -> FolderWaited, patient;
         [tag = "files"] 200 "everything is synced, or the timeout has passed",
         404 "there is no such folder or node", 409 "syncing cannot finish without user action";
@@ -53,6 +56,9 @@ pub struct AskFolderWait {
     /// How long to wait, in milliseconds: five minutes by default, a week at most.
     #[serde(default)]
     pub timeout_ms: Option<u64>,
+    /// Succeed although files are only on this node, such as unreadable, excluded or private ones.
+    #[serde(default)]
+    pub allow_only_here: bool,
 }
 
 /// Response to `POST folders/wait`.
@@ -77,7 +83,7 @@ pub struct FolderWait {
     pub path: String,
     /// Who still lacks how much; empty if the folder is synced.
     pub pending: Vec<String>,
-    /// Differences that waiting does not remove, such as unreadable files.
+    /// Differences that waiting does not remove, such as excluded paths.
     pub warnings: Vec<String>,
 }
 
@@ -101,6 +107,8 @@ async fn wait_for_folders(
         folder: body.folder.as_deref(),
         members,
         grace_end: deadline.min(Instant::now() + JOIN_GRACE),
+        allows_only_here: body.allow_only_here,
+        stuck_since: None,
         scanned: Vec::new(),
         rows: BTreeMap::new(),
     };
@@ -128,6 +136,9 @@ struct Wait<'a> {
     members: Vec<FolderMember>,
     /// Until then, a missing member is not an error.
     grace_end: Instant,
+    allows_only_here: bool,
+    /// Since when nothing is pending but files that stay only here.
+    stuck_since: Option<Instant>,
     /// Paths of the folders that were scanned for this wait.
     scanned: Vec<String>,
     /// The last status of each folder, by its path.
@@ -174,7 +185,7 @@ impl Wait<'_> {
     }
 
     /// The progress so far; none while a member may still be joining.
-    fn assess(&self, folders: &[&Folder]) -> Result<Option<FolderWaited>, Failure> {
+    fn assess(&mut self, folders: &[&Folder]) -> Result<Option<FolderWaited>, Failure> {
         match self.progress(folders) {
             Ok(waited) => Ok(Some(waited)),
             Err((_, obstacle))
@@ -183,7 +194,10 @@ impl Wait<'_> {
                 Ok(None)
             }
             Err((name, obstacle)) => {
-                let what = format!("cannot wait for {name}");
+                let what = match obstacle {
+                    Obstacle::OnlyHere(_) => format!("{name} is not completely synced"),
+                    _ => format!("cannot wait for {name}"),
+                };
                 let why = obstacle.to_string();
                 Err(Failure::new(StatusCode::CONFLICT, Code::Refused, what, why, obstacle.remedy()))
             }
@@ -191,7 +205,7 @@ impl Wait<'_> {
     }
 
     /// The progress, or an obstacle with the name of its folder.
-    fn progress(&self, folders: &[&Folder]) -> Result<FolderWaited, (String, Obstacle)> {
+    fn progress(&mut self, folders: &[&Folder]) -> Result<FolderWaited, (String, Obstacle)> {
         for folder in folders {
             check_running(folder).map_err(|obstacle| (folder.name.clone(), obstacle))?;
         }
@@ -202,12 +216,20 @@ impl Wait<'_> {
             }
         }
         let chosen: Vec<HexId> = self.members.iter().map(|who| who.id).collect();
-        let mut results = Vec::new();
+        let (mut results, mut stuck, mut is_moving) = (Vec::new(), None, false);
         for folder in folders {
-            let mut pending = pending(folder, &self.rows[&folder.path], &chosen)
+            let row = &self.rows[&folder.path];
+            let mut pending = pending(folder, row, &chosen)
                 .map_err(|obstacle| (folder.name.clone(), obstacle))?;
             if !self.scanned.contains(&folder.path) {
                 pending.push("the rescan has not finished".into());
+            }
+            is_moving |= !pending.is_empty();
+            if pending.is_empty() && !self.allows_only_here {
+                pending = only_here(folder, row);
+                if !pending.is_empty() && stay_only_here(folder, row) {
+                    stuck.get_or_insert((folder.name.clone(), Obstacle::OnlyHere(pending.clone())));
+                }
             }
             let mut warnings = warnings(folder, &chosen);
             warnings.retain(|warning| !pending.contains(warning));
@@ -217,6 +239,14 @@ impl Wait<'_> {
                 pending,
                 warnings,
             });
+        }
+        // The other files and folders get their copies first.
+        let stuck = stuck.filter(|_| !is_moving);
+        self.stuck_since = stuck.as_ref().map(|_| self.stuck_since.unwrap_or_else(Instant::now));
+        if let Some((stuck, since)) = stuck.zip(self.stuck_since)
+            && since.elapsed() >= CONFIRM_GRACE
+        {
+            return Err(stuck);
         }
         let synced = results.iter().all(|result| result.pending.is_empty());
         Ok(FolderWaited { synced, folders: results, unshared: Vec::new() })
@@ -235,7 +265,8 @@ impl Wait<'_> {
             Ok(Err(failure)) => {
                 // If the scan has stopped the folder, its status has the reason and the remedies.
                 let all = self.current(context).await?;
-                self.assess(&self.select(&all)?)?;
+                let folders = self.select(&all)?;
+                self.assess(&folders)?;
                 return Err(failure);
             }
             Err(_elapsed) => {}

@@ -85,6 +85,8 @@ pub struct Transfer {
     pub since_ms: u64,
     /// What was skipped in a shared directory, with the reasons; hostile text until escaped.
     pub left_out: Vec<String>,
+    /// How many paths were left out although they should have been shared, such as unreadable files.
+    pub missed: u64,
     /// Earlier shares of the same path. Their tickets no longer work.
     pub replaced: Vec<HexFile>,
     /// Up to 16 peers that downloaded pieces of the file from this node since the daemon started, the fastest first.
@@ -208,6 +210,7 @@ impl From<&messages::Transfer> for Transfer {
             verified: row.phase == rows::TransferPhase::Done,
             since_ms: shown.since_ms,
             left_out: shown.left_out.clone(),
+            missed: shown.missed,
             replaced: shown.replaced.iter().copied().map(HexFile).collect(),
             receivers: shown.receivers.iter().map(Receiver::from).collect(),
         }

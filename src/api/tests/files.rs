@@ -137,6 +137,7 @@ async fn a_transfer_is_all_that_is_known_of_it() {
       "verified": false,
       "since_ms": 1700000000000,
       "left_out": [],
+      "missed": 0,
       "replaced": [],
       "receivers": []
     }

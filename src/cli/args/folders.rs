@@ -445,6 +445,9 @@ pub struct WaitArgs {
     #[arg(long = "timeout", value_name = "DURATION", default_value = "5m",
         value_parser = super::timeout::of_folder_wait)]
     pub timeout_ms: u64,
+    /// Succeed although files are only on this device, such as unreadable, excluded or private ones
+    #[arg(long)]
+    pub allow_only_here: bool,
     /// Print JSON
     #[arg(long)]
     pub json: bool,

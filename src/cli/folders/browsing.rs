@@ -91,15 +91,18 @@ fn print_listing(
         let new = Vec::from_iter(unasked.into_iter().filter(|one| !listing.unasked.contains(one)));
         listing.unasked.extend(new);
     }
+    // The output says what is missing.
+    let is_whole = listing.next.is_none() && listing.unasked.is_empty();
+    let verdict = if is_whole { Ok(()) } else { Err(CliError::silent(Exit::Failed)) };
     if show.json {
-        return print(&pretty(&serde_json::json!(listing)));
+        return print(&pretty(&serde_json::json!(listing))).and(verdict);
     }
     if listing.entries.is_empty()
         && find.as_ref().is_some_and(|text| text.contains(['*', '?', '/']))
     {
         print_note("--find takes a part of a name, not a pattern or a path");
     }
-    print(&table::listing(&listing, &local_zone(), style))
+    print(&table::listing(&listing, &local_zone(), style)).and(verdict)
 }
 
 pub fn cat(client: &Client, path: &Path, version: Option<u32>) -> Result<(), CliError> {

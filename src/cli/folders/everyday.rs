@@ -354,6 +354,8 @@ fn caught_up(client: &Client, folders: &[Folder]) -> Result<Folders, CliError> {
             folder: Some(folder.key().to_owned()),
             members: folder.replicas().map(|one| one.id.0.to_string()).collect(),
             timeout_ms: Some(UPLOAD_AWAITED_MS),
+            // The table says what a backup lacks.
+            allow_only_here: true,
         }))
     };
     let backed_up = Vec::from_iter(folders.iter().filter(|one| one.replicas().next().is_some()));

@@ -64,7 +64,13 @@ fn an_unknown_name_or_an_impossible_date_reaches_no_folder() {
 fn a_wait_that_times_out_says_who_lacks_how_much() {
     let fake = Fake::default();
     fake.change_folder(|shown| shown.row.members[0].backlog = Some(3));
-    let args = WaitArgs { folder: None, members: Vec::new(), timeout_ms: 1, json: false };
+    let args = WaitArgs {
+        folder: None,
+        members: Vec::new(),
+        timeout_ms: 1,
+        allow_only_here: false,
+        json: false,
+    };
     let error = wait::wait(&client(&fake), &args).unwrap_err();
     assert_eq!(error.exit(), Exit::TimedOut);
     assert!(error.in_short().contains("notes: bob lacks 3 changes"), "{error:?}");

@@ -22,6 +22,7 @@ pub fn wait(client: &Client, args: &WaitArgs) -> Result<(), CliError> {
         folder: folder.map(|folder| folder.key().to_owned()),
         members: rejoined(client, &args.members),
         timeout_ms: Some(args.timeout_ms),
+        allow_only_here: args.allow_only_here,
     };
     if ask.folder.is_none() {
         succession::check_handover(client, &ask.members)?;

@@ -111,6 +111,8 @@ pub struct ScanReport {
     pub errors: Vec<(FolderPath, String)>,
     /// Number of further such paths.
     pub more_errors: usize,
+    /// Whether this or an earlier scan has left out a file that no rule ignores, for any reason.
+    pub has_omitted: bool,
     /// The databases among `moving` of which no consistent copy could be taken.
     pub torn: Vec<FolderPath>,
     /// Paths in the index that belong to a database. Only version 0.3 and older sync such files.

@@ -65,6 +65,7 @@ pub(super) struct Setbacks {
     /// Number of further unreadable paths in the last full scan.
     unfollowed: usize,
     torn: Streaks,
+    has_omitted: bool,
     /// When the paths that have only just failed are tried again.
     pub retry_at: Option<Time>,
 }
@@ -72,6 +73,9 @@ pub(super) struct Setbacks {
 impl Setbacks {
     /// A scan has ended.
     pub fn scanned(&mut self, scope: &Scope, report: &ScanReport, now: Time) {
+        if *scope != Scope::Probe {
+            self.has_omitted = report.has_omitted;
+        }
         let is_calm = self.unreadable.0.is_empty() && self.torn.0.is_empty();
         if is_calm && report.errors.is_empty() && report.torn.is_empty() {
             return;
@@ -154,7 +158,9 @@ impl Setbacks {
 
     /// Whether any path has failed in its last scan, or cannot be copied.
     pub fn leave_files_unread(&self) -> bool {
-        !self.unreadable.0.is_empty() || self.torn.lasting(UNCOPYABLE_AFTER).next().is_some()
+        self.has_omitted
+            || !self.unreadable.0.is_empty()
+            || self.torn.lasting(UNCOPYABLE_AFTER).next().is_some()
     }
 
     /// The first databases that cannot be copied.

@@ -46,6 +46,8 @@ pub struct FolderRow {
     pub unfitting_bytes: u64,
     /// The space that was usable when a file did not fit. The core does not know it.
     pub usable_bytes: u64,
+    /// The first private paths at which the last full scan has found something. The core does not know them.
+    pub private: Vec<String>,
     /// Number of paths that cannot be read, and the first one with the reason.
     pub unreadable: Option<(usize, (String, String))>,
     /// Databases of which no consistent copy could be taken for a minute.
@@ -107,6 +109,7 @@ impl FolderRow {
             unfitting: 0,
             unfitting_bytes: 0,
             usable_bytes: 0,
+            private: Vec::new(),
             unreadable: None,
             uncopyable: Vec::new(),
             stalled: false,

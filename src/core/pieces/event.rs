@@ -38,6 +38,8 @@ pub struct SharedFile {
     pub known: KnownFile,
     /// What was left out of a directory, and why: at most 16 lines. Hostile text until it is escaped.
     pub left_out: Vec<String>,
+    /// How many paths were left out although they should have been shared, such as unreadable files.
+    pub missed: u64,
     /// An earlier share of the same content with another name, or with other things left out. The id of the earlier
     /// share stays valid: its content is served from the new path.
     pub same: Option<Box<KnownFile>>,

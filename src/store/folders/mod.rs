@@ -330,6 +330,11 @@ impl FolderStore {
         }
     }
 
+    /// The first withheld paths at which the last full scan has found something. This does not block.
+    pub fn private_paths(&self, id: &FolderId) -> Vec<String> {
+        self.site(id).map(|site| site.occupied.lock().clone()).unwrap_or_default()
+    }
+
     /// The space that was usable when a file of a folder last did not fit. This does not block.
     pub fn usable_bytes(&self, id: &FolderId) -> u64 {
         self.site(id).map_or(0, |site| *site.usable_bytes.lock())

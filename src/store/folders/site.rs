@@ -132,7 +132,9 @@ pub(super) struct Site {
     pub rewrites: Rewrites,
     /// The first withheld paths. Reading this never waits for the disk, as the guard may.
     pub withheld: Mutex<Vec<String>>,
-    /// The guard's options, for the same reason.
+    /// The first of them at which the last full scan has found something.
+    pub occupied: Mutex<Vec<String>>,
+    /// The guard's options. Reading this never waits either.
     pub ignoring: Mutex<Ignoring>,
     /// Which paths are git's. It changes under the lock of the guard.
     pub git: Mutex<Arc<GitDirs>>,
@@ -195,6 +197,7 @@ impl Site {
             skipped: Skipped::default(),
             unselected: Skipped::default(),
             unfreed: Mutex::default(),
+            occupied: Mutex::default(),
             usable_bytes: Mutex::default(),
             snapshots: SnapshotState::default(),
             packed: LastPacked::default(),

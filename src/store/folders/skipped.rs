@@ -8,12 +8,20 @@ use parking_lot::{Mutex, MutexGuard};
 
 pub const SKIPPED_MAX: usize = 100;
 
+#[derive(Debug)]
+struct Entry {
+    why: String,
+    /// The number of the last scan that has seen the file.
+    scan: u64,
+    /// Whether the other devices lack something without it.
+    is_missed: bool,
+}
+
 #[derive(Debug, Default)]
 struct Table {
     /// The number of the last scan.
     scan: u64,
-    /// The reason why each file is not shared, and the number of the last scan that has seen the file.
-    files: BTreeMap<PathBuf, (String, u64)>,
+    files: BTreeMap<PathBuf, Entry>,
 }
 
 /// The files of one folder that are not shared.
@@ -25,12 +33,30 @@ impl Skipped {
         self.0.lock()
     }
 
+    /// Notes a file without which no other copy is complete.
     pub fn add(&self, file: PathBuf, why: &impl ToString) {
-        let mut table = self.table();
-        if table.files.len() < SKIPPED_MAX || table.files.contains_key(&file) {
-            let scan = table.scan;
-            table.files.insert(file, (why.to_string(), scan));
+        self.insert(file, why, true);
+    }
+
+    /// Notes a file that nobody would miss, such as a socket.
+    pub fn add_harmless(&self, file: PathBuf, why: &impl ToString) {
+        self.insert(file, why, false);
+    }
+
+    fn insert(&self, file: PathBuf, why: &impl ToString, is_missed: bool) {
+        let Table { scan, files } = &mut *self.table();
+        if files.len() >= SKIPPED_MAX && !files.contains_key(&file) {
+            // Neither harmless files nor those of an earlier scan may hide one that is missed.
+            let gives_way = |_: &PathBuf, old: &mut Entry| !old.is_missed || old.scan != *scan;
+            if !is_missed || files.extract_if(.., gives_way).next().is_none() {
+                return;
+            }
         }
+        files.insert(file, Entry { why: why.to_string(), scan: *scan, is_missed });
+    }
+
+    pub fn has_missed(&self) -> bool {
+        self.table().files.values().any(|entry| entry.is_missed)
     }
 
     /// Forgets a file, and all below it if it was a directory.
@@ -46,7 +72,7 @@ impl Skipped {
     pub fn end_scan(&self) {
         let mut table = self.table();
         let this = table.scan;
-        table.files.retain(|_, (_, scan)| *scan == this);
+        table.files.retain(|_, entry| entry.scan == this);
     }
 
     /// The path of each file, relative to the root, and why the file is not shared.
@@ -55,6 +81,28 @@ impl Skipped {
             String::from_utf8_lossy(&name::of_relative(path.strip_prefix(root).unwrap_or(path)))
                 .into_owned()
         };
-        self.table().files.iter().map(|(path, (why, _))| (below(path), why.clone())).collect()
+        self.table().files.iter().map(|(path, entry)| (below(path), entry.why.clone())).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_table_hides_no_file_that_is_missed() {
+        let skipped = Skipped::default();
+        for number in 0..2 * SKIPPED_MAX {
+            skipped.add_harmless(format!("socket{number}").into(), &"socket");
+        }
+        assert!(!skipped.has_missed());
+        for number in 0..2 * SKIPPED_MAX {
+            skipped.add(format!("old{number}").into(), &"unreadable");
+        }
+        skipped.begin_scan();
+        skipped.add("new".into(), &"unreadable");
+        skipped.end_scan();
+        assert!(skipped.has_missed());
+        assert_eq!(skipped.all(Path::new("")), [("new".into(), "unreadable".into())]);
     }
 }

@@ -16,14 +16,14 @@ use super::catalog::Loaded;
 use super::hash::{Progress, READ_BYTES};
 use super::place::{Place, Stamp};
 use super::share::{FILE_ROUNDS, Missed, ShareError, after_a_tick, described, unsettled};
-use super::walk::{Walked, cannot_read};
+use super::walk::{LeftOut, Walked, cannot_read};
 
-/// Reads a directory. Also returns lines that tell people which files were left out.
+/// Reads a directory. Also returns what was left out.
 pub(super) fn read(
     path: &Path,
     walked: Walked,
     progress: Progress,
-) -> Result<(Loaded, Vec<String>), ShareError> {
+) -> Result<(Loaded, LeftOut), ShareError> {
     let Walked { name, place, entries, links, mut left_out, .. } = walked;
     let total = entries.iter().fold(0u64, |sum, (entry, _)| sum.saturating_add(entry.bytes));
     let too_large = || ShareError::TooLarge { path: path.to_owned(), bytes: total };
@@ -65,8 +65,7 @@ pub(super) fn read(
     }
     let notes = left_out.and_links(&links).lines();
     let manifest = described(path, (name, place.directory), found, &notes, pieces.end())?;
-    let left_out = left_out.lines();
-    let attributes = attributes::read(&place, &manifest, links, left_out.clone());
+    let attributes = attributes::read(&place, &manifest, links, left_out.lines());
     Ok((Loaded { bytes: manifest.encode(), manifest, stamps, attributes }, left_out))
 }
 
@@ -206,7 +205,7 @@ mod tests {
         let (loaded, left_out) =
             read(&path, walk(&path, &without).unwrap(), &always).expect("nothing changes");
         assert_eq!(FileId::of_manifest(&loaded.bytes), play.share("d").file);
-        assert!(left_out.is_empty() && loaded.stamps == play_stamps(&path, &loaded));
+        assert!(left_out.lines().is_empty() && loaded.stamps == play_stamps(&path, &loaded));
     }
 
     fn play_stamps(path: &Path, loaded: &Loaded) -> Vec<Stamp> {

@@ -146,7 +146,7 @@ impl Item {
 
 /// Whether an entry is in a folder's own directory. A stored list may name one, but hashing the
 /// directory again leaves it out.
-fn is_kiths(entry: &str) -> bool {
+pub(super) fn is_kiths(entry: &str) -> bool {
     entry.split('/').any(kith_folders::filter::is_reserved)
 }
 

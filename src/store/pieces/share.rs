@@ -18,8 +18,8 @@ use kith_pieces::{Audience, ENTRIES_MAX, FileId, TooManyRecipients};
 use super::catalog::{FileOrigin, Loaded, Row};
 use super::hash::{Progress, hash};
 use super::place::{Place, Stamp};
-use super::read::away;
-use super::walk::{Walked, Without, cannot_read, vanished, walk};
+use super::read::{away, is_kiths};
+use super::walk::{LeftOut, Walked, Without, cannot_read, vanished, walk};
 use super::{Item, PieceStore, Spool, attributes, changing_directory, known};
 use crate::database::DbError;
 use crate::folders::IncompleteDatabase;
@@ -157,15 +157,15 @@ impl PieceStore {
             round += 1;
             let without = Without { parts: &|found| self.is_part(found), failed: &failed, own };
             let walked = walk(path, &without)?;
-            let (place, left_out) = (walked.place.clone(), walked.left_out.lines());
+            let (place, left_out) = (walked.place.clone(), walked.left_out.clone());
             let held_back = walked.held_back.lines();
             if place.directory && round > ROUNDS {
                 let (loaded, left_out) = changing_directory::read(path, walked, progress)?;
-                return self.keep_shared(path, to, loaded, [left_out, held_back].concat());
+                return self.keep_shared(path, to, loaded, &left_out, held_back);
             }
             let missed = match pieces.read(path, walked, progress)? {
                 Ok(loaded) => {
-                    return self.keep_shared(path, to, loaded, [left_out, held_back].concat());
+                    return self.keep_shared(path, to, loaded, &left_out, held_back);
                 }
                 Err(missed) => missed,
             };
@@ -208,7 +208,8 @@ impl PieceStore {
         path: &Path,
         to: Option<NodeId>,
         loaded: Loaded,
-        left_out: Vec<String>,
+        left_out: &LeftOut,
+        held_back: Vec<String>,
     ) -> Result<SharedFile, ShareError> {
         let file = FileId::of_manifest(&loaded.bytes);
         let _adding = self.0.adding.lock();
@@ -255,7 +256,8 @@ impl PieceStore {
         }
         let known = known(file, &row);
         self.put_item(file, Item::new(row));
-        Ok(SharedFile { known, left_out, same, replaced })
+        let (missed, left_out) = (left_out.missed(), [left_out.lines(), held_back].concat());
+        Ok(SharedFile { known, left_out, missed, same, replaced })
     }
 
     /// Other files in the list that may be the same as this one: those at the same path, and those of the same size
@@ -318,6 +320,9 @@ impl PieceStore {
             Err(error) => return Rehashed::Gone(error.to_string()),
         };
         let (place, manifest) = (item.row.place(), &loaded.manifest);
+        if manifest.entries.iter().any(|entry| is_kiths(&entry.path)) {
+            return Rehashed::Different("it has the history of a folder; share it again".into());
+        }
         let gone = |(path, error): (PathBuf, io::Error)| Rehashed::Gone(away(&path, &error));
         if !progress(0, manifest.total_bytes()) {
             return Rehashed::Stopped;

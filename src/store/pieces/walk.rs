@@ -96,6 +96,8 @@ struct Walk<'a> {
 pub(super) struct LeftOut {
     paths: BTreeMap<String, BTreeSet<String>>,
     count: usize,
+    /// How many of them have nothing that a recipient would miss, such as sockets.
+    harmless: usize,
 }
 
 impl LeftOut {
@@ -108,6 +110,11 @@ impl LeftOut {
                 paths.pop_last();
             }
         }
+    }
+
+    /// The number of paths that should have been shared.
+    pub fn missed(&self) -> u64 {
+        (self.count - self.harmless) as u64
     }
 
     /// A copy that also lists these links as left out, for the notes in the manifest. The file's id
@@ -230,7 +237,7 @@ impl Walk<'_> {
         if let Some(why) = self.without.failed.get(&below) {
             self.leave_out(at, why);
         } else if (self.without.parts)(at) {
-            self.leave_out(at, "it is an unfinished download");
+            self.pass_over(at, "it is an unfinished download");
         } else if meta.is_dir() {
             ahead.push(below);
         } else if meta.is_file() {
@@ -247,8 +254,13 @@ impl Walk<'_> {
                 Err(error) => self.leave_out(at, &cannot_read(&error)),
             }
         } else {
-            self.leave_out(at, "it is neither a file nor a directory");
+            self.pass_over(at, "it is neither a file nor a directory");
         }
+    }
+
+    fn pass_over(&mut self, path: &Path, why: &str) {
+        self.left_out.harmless += 1;
+        self.leave_out(path, why);
     }
 
     fn leave_out(&mut self, path: &Path, why: &str) {

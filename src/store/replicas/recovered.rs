@@ -1,6 +1,7 @@
 //! Writes a recovered folder into a directory. No link is followed, no file is overwritten, and no
 //! incomplete file has its final name.
 
+use std::ffi::OsStr;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
@@ -13,6 +14,7 @@ use kith_folders::layout::Part;
 use kith_folders::replica::recovery::{Present, RecoveryTarget, hash_of_pieces};
 use kith_os::{Dir, Faults, File, path_bytes, private};
 use kith_pieces::names::real;
+use kith_text::typed::composed;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 
@@ -59,12 +61,16 @@ pub fn is_below_any(path: &str, scopes: &[PathBuf]) -> bool {
         || scopes.iter().any(|scope| {
             let mut names = path.split('/');
             let mut wanted = scope.iter().filter(|name| *name != ".");
-            wanted.all(|wanted| {
-                names.next().is_some_and(|name| {
-                    wanted == name || *real(name) == *path_bytes(wanted.as_ref())
-                })
-            })
+            wanted.all(|wanted| names.next().is_some_and(|name| is_named(name, wanted)))
         })
+}
+
+/// Whether the user has typed a name, in any Unicode form.
+fn is_named(name: &str, typed: &OsStr) -> bool {
+    let is_equivalent = |typed: &str| !name.is_ascii() && composed(typed) == composed(name);
+    typed == name
+        || *real(name) == *path_bytes(typed.as_ref())
+        || typed.to_str().is_some_and(is_equivalent)
 }
 
 /// The hashes of the whole pieces that a file has.

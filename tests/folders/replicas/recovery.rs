@@ -222,3 +222,35 @@ fn a_recovery_shows_its_progress_on_a_terminal() {
     let done = Done::of(terminal(&line, &like).output().expect("it starts"));
     assert!(done.code == Some(0) && done.stdout.contains(" of 512.00 KiB"), "{done:?}");
 }
+
+#[test]
+#[ignore = "full: slow"]
+fn a_path_is_found_in_any_unicode_form() {
+    let [desk, vps] = replicated(["desk", "vps"], &[]);
+    desk.write("Mu\u{308}nchen/map", "decomposed");
+    desk.write("K\u{f6}ln/map", "composed");
+    desk.wait_for(&[&vps]);
+    for typed in ["M\u{fc}nchen", "Ko\u{308}ln/map"] {
+        assert_eq!(recover(&desk, &address(&vps), &["--path", typed]).len(), 1, "{typed}");
+    }
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn the_recovery_of_an_unfinished_upload_writes_what_is_there_and_fails() {
+    let [desk, vps] = replicated(["desk", "vps"], &["--max", "1MiB"]);
+    desk.write("first", "text");
+    desk.wait_for(&[&vps]);
+    desk.write_atomically("large", noise(1, 1_100 << 10));
+    until_notice(&desk, "it is full");
+    desk.write("small", "fits");
+    wait_until("the small file is stored", || {
+        let done = try_recover(&desk, &address(&vps), &[]);
+        let has_both = names(&take_recovered(&desk)) == ["first", "small"];
+        assert!(
+            !has_both || done.code == Some(1) && done.stderr.contains("had not finished"),
+            "{done:?}"
+        );
+        has_both
+    });
+}

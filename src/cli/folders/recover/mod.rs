@@ -35,6 +35,8 @@ const GAP: &str =
     "records are damaged, or need a newer recovery code, so files may be missing or outdated";
 const NEVER_FINISHED: &str =
     "the first backup had not finished, so the replica lacks files of the folder";
+const UNFINISHED: &str =
+    "an upload had not finished in this state, so its last changes are missing";
 const BY_CHANGE: &str = "--changes lists its states, and --change NUMBER selects one";
 
 pub fn recover(flags: &Flags, args: &RecoverArgs) -> Result<(), CliError> {
@@ -77,11 +79,6 @@ pub fn recover(flags: &Flags, args: &RecoverArgs) -> Result<(), CliError> {
         unreadable(&args.source, error, remedy)
     })?;
     let mut tally = count(args, &recovery)?;
-    if recovery.was_ever_finished && !recovery.is_finished {
-        print_aside(
-            "warning: an upload had not finished in this state, so its last changes are missing\n",
-        );
-    }
     if args.list {
         let verdict = verdict(&recovery, &tally);
         return listing::files(args, &recovery, verdict.is_ok()).and(verdict);
@@ -238,6 +235,7 @@ fn verdict(recovery: &Recovery, tally: &RecoveryTally) -> Result<(), CliError> {
         (recovery.is_whole, GAP),
         (recovery.is_dated, undated),
         (recovery.was_ever_finished, NEVER_FINISHED),
+        (recovery.is_finished || !recovery.was_ever_finished, UNFINISHED),
     ]
     .into_iter();
     let mut reasons =

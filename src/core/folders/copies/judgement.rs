@@ -211,6 +211,12 @@ impl FolderRow {
         reasons
     }
 
+    /// Whether the files that are only here may get another copy without the user.
+    pub fn may_get_copies(&self) -> bool {
+        let takes_all = |one: &MemberStatus| one.presence == Presence::Online && !one.partial;
+        self.safety.excluded == 0 && !self.receive_only && self.members.iter().any(takes_all)
+    }
+
     /// The read-only copies with files that no writer is going to deliver, and their numbers.
     pub fn orphans(&self) -> impl Iterator<Item = (NodeId, u64)> {
         let may_come = self.receive_only && self.members.iter().any(|one| one.writer)

@@ -60,6 +60,11 @@ impl PathRanges {
         self.0[self.overlapping(start, end)].iter().map(|range| range.since_ms).min()
     }
 
+    /// The time of the range that has a path.
+    pub fn since_ms_of(&self, path: &str) -> Option<u64> {
+        self.find(path).map(|at| self.0[at].since_ms)
+    }
+
     fn overlapping(&self, start: &str, end: &str) -> std::ops::Range<usize> {
         let first = self.0.partition_point(|range| *range.end <= *start);
         first..first + self.0[first..].partition_point(|range| *range.start < *end)

@@ -18,7 +18,7 @@ pub enum Reason {
     Differs(Option<NodeId>),
     /// The device leaves files out.
     Partial(Option<NodeId>),
-    /// Files there cannot be read.
+    /// Files there cannot be read, or not be synced at all.
     Unreadable(Option<NodeId>),
     /// Saves there are not published yet.
     Unpublished(Option<NodeId>),
@@ -63,7 +63,7 @@ impl Reason {
             Reason::Wanted(count) => format!("this device lacks {}", quantity(count, "change")),
             Reason::Differs(id) => format!("{} has unpublished local changes", who(id)),
             Reason::Partial(id) => format!("{} keeps only a part of the folder", who(id)),
-            Reason::Unreadable(id) => format!("{} has files that it cannot read", who(id)),
+            Reason::Unreadable(id) => format!("{} has files that it cannot read or sync", who(id)),
             Reason::Unpublished(id) => format!("{} has saves that it has not sent yet", who(id)),
             Reason::Missing(id, count) => {
                 format!("this device lacks up to {} from {}", quantity(count, "change"), name(id))

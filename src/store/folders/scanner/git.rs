@@ -100,6 +100,7 @@ impl Scanner<'_> {
         for (repository, files) in new {
             if let Err(error) = private::check(self.site(), repository, &files) {
                 let objects = join(repository, "objects");
+                self.site().skipped.add(self.site().path(&objects), &error);
                 self.report.add_error(&objects, &error);
                 held.push(objects);
             }

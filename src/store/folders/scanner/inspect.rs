@@ -268,7 +268,10 @@ impl Inspector<'_> {
             None if meta.is_link() => {
                 self.skip(path, "its target is too long, or is not valid UTF-8")
             }
-            None => self.skip(path, "it is a socket, a pipe or a device"),
+            None => {
+                site.skipped.add_harmless(site.path(path), &"it is a socket, a pipe or a device");
+                Outcome::Unreported
+            }
         };
         Ok(Step::Done(outcome))
     }

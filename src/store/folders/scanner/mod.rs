@@ -153,8 +153,10 @@ impl<'a> Scanner<'a> {
             site.skipped.end_scan();
             site.unselected.end_scan();
             scanner.withhold()?;
+            scanner.note_private_paths();
             site.sync_new_records().map_err(index_stop)?;
         }
+        scanner.report.has_omitted = site.skipped.has_missed();
         scanner.send(Vec::new())?;
         scanner.hide_withheld(full);
         let guard = site.guard.lock();
@@ -318,9 +320,11 @@ impl<'a> Scanner<'a> {
         self.unseen.remove_within(path);
         if !is_barred(error) {
             self.report.unreadable.push(path.into());
-            self.site().skipped.add(self.site().path(path), error);
             let is_ignored = !path.is_empty() && self.root.conditions.filter.skips(path, true);
-            if !is_ignored && !SYSTEM_DIRECTORIES.contains(&split(path).1) {
+            if is_ignored || SYSTEM_DIRECTORIES.contains(&split(path).1) {
+                self.site().skipped.add_harmless(self.site().path(path), error);
+            } else {
+                self.site().skipped.add(self.site().path(path), error);
                 self.report.add_error(path, error);
             }
         }

@@ -5,6 +5,7 @@ use std::io;
 
 use kith_folders::index::above;
 use kith_folders::scan::Found;
+use kith_folders::status::PATHS_SHOWN;
 use kith_os::{Meta, unless_gone};
 use kith_pieces::names::real;
 
@@ -26,6 +27,15 @@ impl Scanner<'_> {
         if !self.root.conditions.filter.selection.excluded.is_empty() || site.has_marks() {
             self.root.conditions = site.observe_entry(path, meta);
         }
+    }
+
+    /// A path stays withheld after its file is deleted, but then needs no other copy.
+    pub(super) fn note_private_paths(&self) {
+        let site = self.site();
+        let withheld = site.guard.lock().saved.withheld.clone();
+        let occupied = withheld.into_iter().filter(|path| !matches!(site.stat(path), Ok(None)));
+        let occupied = Vec::from_iter(occupied.take(PATHS_SHOWN));
+        *site.occupied.lock() = occupied;
     }
 
     /// Follows what has come to a path, and marks it if the rules depend on it.

@@ -488,5 +488,5 @@ fn a_stored_list_that_names_the_history_of_a_folder_is_not_served() {
     play.store.forget_cached(&file.file);
     play.store.0.manifests.lock().insert(file.file, Arc::new(loaded));
     assert!(matches!(piece(&play.store, &file, 0), Err(ReadError::Changed(_))));
-    assert!(!matches!(play.store.rehash(&file.file, &always), Rehashed::Same(_)));
+    assert!(matches!(play.store.rehash(&file.file, &always), Rehashed::Different(_)));
 }

@@ -68,7 +68,10 @@ impl ExposureMemo {
         for gap in gaps {
             new.insert_range(*gap, old.since_ms_within(*gap).unwrap_or(unix_ms), index);
         }
-        unconfirmed.into_iter().flatten().for_each(|path| new.insert(path, unix_ms, index));
+        // After a reconnection, every entry is unconfirmed for a moment.
+        for path in unconfirmed.into_iter().flatten() {
+            new.insert(path, old.since_ms_of(path).unwrap_or(unix_ms), index);
+        }
         new.retain_files(index);
         std::mem::replace(old, new) != *old
     }

@@ -41,6 +41,7 @@ fn a_share_is_hashed_then_served_and_takes_the_place_of_what_was_there() {
     let shared = SharedFile {
         known: file(1, 3, Bitmap::all(3)),
         left_out: Vec::new(),
+        missed: 0,
         same: None,
         replaced: vec![FileId([2; 32])],
     };
