@@ -11,7 +11,7 @@ usage: scripts/build.sh [--page]
 Builds the program as it is for use, optimised: target/release/node.
 
   --page  build the page in the browser instead, from web/src into web/dist, from where the program
-          takes it in; needs Node.js 20.19 or newer
+          takes it in; needs Node.js 26 or newer
 END
 }
 

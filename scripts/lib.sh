@@ -38,7 +38,7 @@ build_quickly() {
 
 need_cargo() { command -v cargo >/dev/null || die 'cargo is missing; install Rust from https://rustup.rs'; }
 
-NODE_JS_LEAST=20.19
+NODE_JS_LEAST=26
 
 # Whether version $1 is at least $2.
 at_least() { [[ $(printf '%s\n' "$2" "$1" | sort -V | head -n 1) == "$2" ]]; }

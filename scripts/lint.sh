@@ -26,7 +26,7 @@ lint_python() {
     local checked file program
     local -A sources=()
     mapfile -t checked < <(files py)
-    use_python_packages lint ruff==0.14.0 mypy==1.18.2
+    use_python_packages lint ruff==0.17.8 mypy==2.5.0
     ruff check --config scripts/ruff.toml --quiet --no-cache "${checked[@]}"
     # One run for each directory, because several programs have modules of the same name. Tests need no annotations.
     for file in "${checked[@]}"; do

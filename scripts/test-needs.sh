@@ -26,7 +26,7 @@ has_yaml() {
 }
 
 install_needs() { # FOR_WINDOWS FOR_WINE
-    local for_windows=$1 for_wine=$2 missing lack version how='' as_root='' needs=("${NEEDS[@]}")
+    local for_windows=$1 for_wine=$2 missing lack as_root='' needs=("${NEEDS[@]}")
     can_install_packages && as_root=1 && needs+=("${OPTIONAL_NEEDS[@]}")
     if [[ -n $as_root && $(uname -m) == x86_64 ]]; then
         [[ -z $for_windows ]] || needs+=("${MINGW_NEEDS[@]}")
@@ -37,19 +37,13 @@ install_needs() { # FOR_WINDOWS FOR_WINE
     has_browser || missing+=(chromium fonts-dejavu-core)
     has_yaml || missing+=(python3-yaml)
     python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
+    # Debian's Node.js is too old.
     lack=$(node_js_lack)
-    [[ -n $as_root && (${#missing[@]} -gt 0 || -n $lack) ]] && apt-get update -qq
-    if [[ -n $lack ]]; then
-        how="$lack: install Node.js $NODE_JS_LEAST or newer with npm (https://nodejs.org)"
-        # Debian's packages are used only if there is no other version and they are recent enough.
-        [[ -n $as_root && $lack == *' is missing' ]] || die "$how"
-        version=$(apt-cache policy nodejs | awk '$1 == "Candidate:" { print $2 }')
-        at_least "${version%%[+~-]*}" "$NODE_JS_LEAST" || die "$how; Debian's here is ${version:-none}"
-        missing+=(nodejs npm)
-    fi
+    [[ -z $lack ]] || die "$lack: install Node.js $NODE_JS_LEAST or newer with npm (https://nodejs.org)"
     ((${#missing[@]})) || return 0
     [[ -n $as_root ]] || die "missing: ${missing[*]}. As root on Debian: apt-get install ${missing[*]}"
     say "installing ${missing[*]}"
+    apt-get update -qq
     DEBIAN_FRONTEND=noninteractive \
         apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
 }

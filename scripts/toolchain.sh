@@ -112,7 +112,9 @@ build_std() ( # TARGET TOOLCHAIN
     export RUSTC_BOOTSTRAP=1
     CARGO_ENCODED_RUSTFLAGS=$(encode_flags "${flags[@]}") cargo "$command" --quiet --release --target "$target" \
         --target-dir target -Zbuild-std=std,panic_abort,test || return
-    find "target/$target/release/deps" -name 'lib*' ! -name 'libempty-*' -exec cp -t std/lib {} + || return
+    # Cargo promises no layout below this directory.
+    find "target/$target" \( -name 'lib*.rlib' -o -name 'lib*.rmeta' \) ! -name 'libempty*' \
+        -exec cp -t std/lib {} + || return
     if [[ $target == "$WINDOWS" ]]; then
         for part in rsbegin rsend; do
             rustc "${flags[@]}" --target "$target" --emit obj -o "std/lib/$part.o" \
@@ -134,8 +136,8 @@ encode_flags() {
 cargo_without_c() { # TARGET COMMAND ARGUMENT...
     local aws_lc override overrides=()
     aws_lc=aws_lc_$(cargo pkgid --locked aws-lc-sys | sed 's/.*@//; s/\./_/g') || return
-    for override in "$aws_lc.rustc-cfg=['universal']" "$aws_lc.root=''" "$aws_lc.include=''" \
-        "$aws_lc.libcrypto='crypto'" "zstd.root=''"; do
+    for override in "$aws_lc.rustc-cfg=['universal', 'aws_lc_has_native_private_seed']" "$aws_lc.root=''" \
+        "$aws_lc.include=''" "$aws_lc.libcrypto='crypto'" "zstd.root=''"; do
         overrides+=(--config "target.$1.$override")
     done
     cargo "$2" --quiet --locked "${overrides[@]}" "${@:3}"

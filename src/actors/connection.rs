@@ -6,7 +6,6 @@ mod membership;
 mod newcomers;
 
 use std::cell::RefCell;
-use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -268,7 +267,7 @@ impl Talk<'_> {
         let mut write = pin!(writer.run(&self.ports.shared, lanes, self.ports.stalled, sent, used));
         let mut close_if_idle = pin!(self.close_if_idle());
         let how = tokio::select! {
-            never = &mut close_if_idle => match never {},
+            never = &mut close_if_idle => never,
             how = &mut read => how,
             how = &mut write => {
                 if how == ConnectionEnd::Ours {
@@ -287,17 +286,17 @@ impl Talk<'_> {
     }
 
     /// Closes a carried link when it is idle, because carrying it takes resources of other nodes.
-    async fn close_if_idle(&self) -> Infallible {
-        if !self.carried {
-            return std::future::pending().await;
-        }
-        loop {
-            tokio::time::sleep(IDLE_CHECK_EVERY).await;
-            self.note_streams();
-            if self.usage.borrow().is_idle(self.ports.shared.clock.now()) {
-                self.link.close(CloseReason::Surplus);
+    async fn close_if_idle(&self) -> ! {
+        if self.carried {
+            loop {
+                tokio::time::sleep(IDLE_CHECK_EVERY).await;
+                self.note_streams();
+                if self.usage.borrow().is_idle(self.ports.shared.clock.now()) {
+                    self.link.close(CloseReason::Surplus);
+                }
             }
         }
+        std::future::pending().await
     }
 
     /// Counts open streams as use of the link. Returns whether there are any.

@@ -17,7 +17,6 @@ mod pace;
 pub(super) mod slots;
 mod view_stream;
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -107,7 +106,7 @@ pub(super) fn stream(
     lines: watch::Receiver<Lines>,
     session: Option<String>,
     place: OwnedSemaphorePermit,
-) -> impl Stream<Item = Result<Bytes, Infallible>> {
+) -> impl Stream<Item = Result<Bytes, !>> {
     let mut mail = context.mail.clone();
     let news = mail.borrow_and_update().news.back().map_or(0, |news| news.number);
     let teller = EventWriter {

@@ -488,7 +488,7 @@ pub(super) fn target(out: Option<&Path>) -> Result<String, CliError> {
 }
 
 fn parent(path: &Path) -> &Path {
-    path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."))
+    path.parent().filter(|p| !p.is_empty()).unwrap_or(Path::new("."))
 }
 
 /// The absolute path. If the last part is a link, it is not followed.

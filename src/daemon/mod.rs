@@ -215,7 +215,7 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         ..Card::default()
     };
     let advertise = &settings.network.controller.listen.advertise;
-    let temporary = state.is_none() && settings.network.key.as_os_str().is_empty();
+    let temporary = state.is_none() && settings.network.key.is_empty();
     let said = RunIdentity {
         card,
         temporary,
@@ -407,8 +407,8 @@ fn open_letters(
 
 fn identity(settings: &Settings, state: Option<&StateDir>) -> Result<Identity, CliError> {
     let network = &settings.network;
-    let cert = (!network.cert.as_os_str().is_empty()).then_some(network.cert.as_path());
-    let made = if !network.key.as_os_str().is_empty() {
+    let cert = (!network.cert.is_empty()).then_some(network.cert.as_path());
+    let made = if !network.key.is_empty() {
         Identity::from_pem(&network.key, cert)
     } else if let Some(state) = state {
         Identity::load_or_create(state)

@@ -65,7 +65,7 @@ mod tests {
 
     #[test]
     fn a_check_that_is_planned_later_ends_with_the_same_tick() {
-        let (clock, hour) = (Clock::new(), Duration::from_secs(3600));
+        let (clock, hour) = (Clock::new(), Duration::from_hours(1));
         let cadence = Cadence::new(clock, false);
         let before = clock.now();
         let wait = cadence.wait(hour, LONG);

@@ -24,7 +24,7 @@ pub fn canonical(path: impl AsRef<Path>) -> io::Result<PathBuf> {
 /// Whether a path ends with a separator, or with one and a dot, so that it can only be a directory.
 pub fn names_directory(path: &Path) -> bool {
     let bytes = path_bytes(path);
-    let bytes = bytes.strip_suffix(b".").unwrap_or(bytes);
+    let bytes = bytes.trim_suffix(b".");
     bytes.last().is_some_and(|last| is_separator(char::from(*last)))
 }
 
@@ -34,5 +34,5 @@ pub fn is_writable(path: &Path) -> bool {
 }
 
 pub(crate) fn parent(path: &Path) -> &Path {
-    path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."))
+    path.parent().filter(|dir| !dir.is_empty()).unwrap_or(Path::new("."))
 }

@@ -271,7 +271,7 @@ fn bytes(value: &Value) -> Result<i64, Option<String>> {
     whole(value).or_else(|_| {
         let text = word(value.as_str().ok_or(None::<String>)?);
         // Some settings are in bytes per second.
-        let bytes = amount::bytes(text.strip_suffix("/s").unwrap_or(&text)).map_err(hint)?;
+        let bytes = amount::bytes(text.trim_suffix("/s")).map_err(hint)?;
         Ok(i64::try_from(bytes).unwrap_or(i64::MAX))
     })
 }
@@ -346,7 +346,7 @@ fn choice(text: &str, words: &[&'static str]) -> Result<Value, Option<String>> {
 
 fn ip(text: &str) -> Result<Value, Option<String>> {
     let typed = word(text);
-    let bare = typed.strip_prefix('[').and_then(|typed| typed.strip_suffix(']')).unwrap_or(&typed);
+    let bare = typed.strip_circumfix('[', ']').unwrap_or(&typed);
     let port = || "the port is a separate setting, network.controller.listen.port".to_owned();
     bare.parse()
         .map(|ip: ZonedIp| Value::from(ip.to_string()))

@@ -247,7 +247,7 @@ fn targets(
 ) -> Vec<String> {
     let target = &settings.network.controller.target;
     let mut all = Vec::new();
-    if !target.path.as_os_str().is_empty() {
+    if !target.path.is_empty() {
         let layer = effective.get("network.controller.target.path");
         match read_targets(&target.path, layer.map_or("default", |won| &won.layer)) {
             Ok(targets) => {

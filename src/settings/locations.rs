@@ -34,7 +34,7 @@ const SERVICE_STATE: &str = "/var/lib";
 ///   is not an absolute path. If `$HOME` is not an absolute path either, in memory.
 /// - Otherwise in memory.
 pub fn state_dir(explicit: &Path, sources: &Sources) -> Option<PathBuf> {
-    if !explicit.as_os_str().is_empty() {
+    if !explicit.is_empty() {
         return Some(absolute(explicit).unwrap_or_else(|_| explicit.to_path_buf()));
     }
     match (&sources.config_dir, &sources.profile) {
@@ -47,7 +47,7 @@ pub fn state_dir(explicit: &Path, sources: &Sources) -> Option<PathBuf> {
 /// A state directory that version 0.1.0 created in the working directory. It is ignored, because `used` has state, too.
 /// None if there is no such directory.
 pub(super) fn unused_state(explicit: &Path, sources: &Sources, used: &Path) -> Option<PathBuf> {
-    if !explicit.as_os_str().is_empty() || sources.config_dir.is_none() {
+    if !explicit.is_empty() || sources.config_dir.is_none() {
         return None;
     }
     let other = Start::of(sources).here.join(default_dir(sources));

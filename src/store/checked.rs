@@ -1,6 +1,5 @@
 //! The format of small binary files: a header, the postcard encoding of the content, and the SHA-256 of that encoding.
 
-use postcard::ser_flavors::Size;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
@@ -11,8 +10,7 @@ const HASH_BYTES: usize = 32;
 /// The bytes of a file. They are erased after use, because some files contain keys.
 pub(super) fn encode(header: &[u8], content: &impl Serialize) -> Zeroizing<Vec<u8>> {
     // A buffer that grows would leave copies behind.
-    let size = postcard::serialize_with_flavor(content, Size::default());
-    let size = size.expect("plain data always encodes");
+    let size = postcard::serialized_size(content).expect("plain data always encodes");
     let mut bytes = Zeroizing::new(vec![0; header.len() + size + HASH_BYTES]);
     let (start, rest) = bytes.split_at_mut(header.len());
     let (body, hash) = rest.split_at_mut(size);

@@ -423,13 +423,10 @@ pub(super) fn commit(database: &Database, changes: &[RowChange]) -> Result<(), r
 }
 
 pub(super) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("plain values in memory always encode")
+    postcard::to_vec(value).expect("plain values in memory always encode")
 }
 
 /// Decodes one value. `None` if the bytes are damaged, or if more bytes follow the value.
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
-    match postcard::take_from_bytes(bytes) {
-        Ok((value, [])) => Some(value),
-        _ => None,
-    }
+    postcard::from_bytes_exact(bytes).ok()
 }

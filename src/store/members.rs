@@ -145,7 +145,7 @@ mod tests {
         assert_eq!(decode(&bytes), Ok(with));
         let body = &bytes[HEADER.len()..bytes.len() - 32];
         assert_eq!(postcard::from_bytes::<SavedMembers>(body), Ok(saved()));
-        assert_eq!(body, [&postcard::to_stdvec(&saved()).unwrap()[..], &absences].concat());
+        assert_eq!(body, [&postcard::to_vec(&saved()).unwrap()[..], &absences].concat());
     }
 
     #[test]

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io;
 use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -38,7 +37,7 @@ pub(super) struct DatabaseFile {
 impl DatabaseFile {
     /// Wraps a file that is open for reading and writing.
     pub fn new(file: File) -> Result<DatabaseFile, DatabaseError> {
-        let backend = FileBackend::new(file.try_clone()?)?;
+        let backend = FileBackend::new(file.try_clone()?);
         Ok(DatabaseFile { backend, file, writes: Mutex::default() })
     }
 
@@ -63,29 +62,29 @@ fn make_readable(file: &File, writes: &BTreeMap<u64, u64>) {
 }
 
 impl StorageBackend for DatabaseFile {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.backend.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         BYTES_READ.fetch_add(out.len() as u64, Ordering::Relaxed);
         self.backend.read(offset, out)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.backend.set_len(len)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let synced = sync_data(&self.file);
         let writes = std::mem::take(&mut *self.writes());
         if synced.is_err() {
             make_readable(&self.file, &writes);
         }
-        synced
+        Ok(synced?)
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let mut writes = self.writes();
         if writes.len() < WRITES_MAX {
             let bytes = writes.entry(offset).or_default();
@@ -95,7 +94,7 @@ impl StorageBackend for DatabaseFile {
         self.backend.write(offset, data)
     }
 
-    fn close(&self) -> io::Result<()> {
+    fn close(&self) -> Result<(), BackendError> {
         self.backend.close()
     }
 

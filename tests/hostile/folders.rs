@@ -269,7 +269,7 @@ fn entry(kind: Kind) -> Entry {
 
 /// A version with exactly these authors and counters.
 fn version(counters: &[(u64, u64)]) -> Version {
-    postcard::from_bytes(&postcard::to_stdvec(counters).expect("encodes")).expect("decodes")
+    postcard::from_bytes(&postcard::to_vec(counters).expect("encodes")).expect("decodes")
 }
 
 fn listed(path: &str, text: &str, until_ms: u64) -> ListedRecord {
@@ -335,10 +335,10 @@ fn a_truncated_padded_or_oversized_folder_frame_ends_the_link() {
     let many = vec![("a", entry(Kind::Deleted)); ENTRIES_MAX + 1];
     let long = "a".repeat(10_000);
     let tails = [
-        postcard::to_stdvec(&u64::MAX),
-        postcard::to_stdvec(&many),
-        postcard::to_stdvec(&vec![(long, entry(Kind::Deleted))]),
-        postcard::to_stdvec(&vec![(vec![0xff_u8], entry(Kind::Deleted))]),
+        postcard::to_vec(&u64::MAX),
+        postcard::to_vec(&many),
+        postcard::to_vec(&vec![(long, entry(Kind::Deleted))]),
+        postcard::to_vec(&vec![(vec![0xff_u8], entry(Kind::Deleted))]),
     ];
     cases.extend(tails.map(|tail| framed(&[head, &tail.expect("encodes")].concat())));
     cases.extend([&body[..1], &vec![body[0]; LINK_BYTES_MAX + 1]].map(framed));

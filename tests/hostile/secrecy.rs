@@ -48,7 +48,7 @@ impl Home {
         let texts = texts.into_iter().chain([env!("CARGO_PKG_VERSION")]);
         let mut private = Vec::from_iter(texts.map(|text| (text.to_owned(), text.into())));
         for addr in [self.desk.addr, self.nas.addr] {
-            private.push((addr.to_string(), postcard::to_stdvec(&addr).unwrap()));
+            private.push((addr.to_string(), postcard::to_vec(&addr).unwrap()));
             private.push((addr.to_string(), format!("port={}", addr.port()).into()));
         }
         private.retain(|(_, bytes)| contains(heard, bytes));

@@ -179,7 +179,7 @@ impl Life<'_> {
     fn switch_on(&mut self, who: Who) {
         let member = &self.house.model.members[who];
         if !member.is_on {
-            let previous = Some(member.host).filter(|_| self.rng.below(4) > 0);
+            let previous = (self.rng.below(4) > 0).then_some(member.host);
             let site = self.pick_site(self.is_nas(who));
             let host = self.lease(previous);
             self.house.switch_on(who, site, host);

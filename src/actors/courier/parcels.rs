@@ -66,7 +66,7 @@ impl Parcels {
 
 fn rules(settings: &Settings) -> Option<Rules> {
     let dir = &settings.mail.files_dir;
-    let dir = (!dir.as_os_str().is_empty()).then(|| std::path::absolute(dir).ok())??;
+    let dir = (!dir.is_empty()).then(|| std::path::absolute(dir).ok())??;
     Some(Rules { dir, bytes_max: settings.mail.files_bytes_max })
 }
 

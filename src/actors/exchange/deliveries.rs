@@ -30,7 +30,7 @@ const CHECKED_WITHIN: Duration = Duration::from_secs(1);
 /// After a round of checks, requests start no new round for this many times its duration.
 const CHECK_PAUSE_FACTOR: u32 = 10;
 /// How often finished transfers are released. It may wake their disks.
-const RELEASE_EVERY: Duration = Duration::from_secs(3600);
+const RELEASE_EVERY: Duration = Duration::from_hours(1);
 
 type Saved = oneshot::Sender<Result<(), Refused>>;
 

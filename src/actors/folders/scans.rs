@@ -1,7 +1,6 @@
 //! Opens folders, and runs the scans that the core asks for.
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
@@ -31,7 +30,7 @@ const SAVED_EVERY: usize = 8_192;
 #[rtype(result = "()")]
 pub(super) struct Checkpoint {
     folder: FolderId,
-    _reached: mpsc::Sender<Infallible>,
+    _reached: mpsc::Sender<!>,
 }
 
 impl Handler<Checkpoint> for Folders {

@@ -403,6 +403,5 @@ fn variable((field, value): (String, Value)) -> Option<(String, String)> {
 }
 
 fn truncated(text: &str) -> &str {
-    let end = (0..=TEXT_BYTES_MAX.min(text.len())).rev().find(|end| text.is_char_boundary(*end));
-    &text[..end.unwrap_or(0)]
+    &text[..text.floor_char_boundary(TEXT_BYTES_MAX)]
 }

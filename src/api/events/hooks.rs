@@ -1,6 +1,5 @@
 //! The stream of the events that hooks run on.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -40,7 +39,7 @@ pub fn hook_events(
     };
     let body = stream::unfold(subscriber, |mut subscriber| async move {
         let text = subscriber.next().await?;
-        Some((Ok::<_, Infallible>(Bytes::from(text)), subscriber))
+        Some((Ok::<_, !>(Bytes::from(text)), subscriber))
     });
     Ok(HttpResponse::Ok().content_type("text/event-stream").streaming(body))
 }

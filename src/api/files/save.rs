@@ -41,7 +41,7 @@ const LINKS: &str = "/api/v1/saved/";
 /// Maximum number of links. If there are more, the link that was unused for longest is removed.
 const LINKS_MAX: usize = 256;
 /// How long a link works after its last use. A browser may continue a download after a pause.
-const LINK_LIFE: Duration = Duration::from_secs(3_600);
+const LINK_LIFE: Duration = Duration::from_hours(1);
 /// Maximum number of bytes that are read from a file at once.
 const CHUNK_BYTES: u64 = 256 * 1024;
 /// Maximum number of archives that are made at once.

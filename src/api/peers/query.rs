@@ -1,7 +1,6 @@
 //! The route that runs a query and streams its results.
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 use actix_web::http::StatusCode;
@@ -147,7 +146,7 @@ async fn query(
     results.context.ask(StartQuery { query, progress: sender }).await?;
     let body = stream::unfold(results, |mut results| async move {
         let text = results.next().await?;
-        Some((Ok::<_, Infallible>(Bytes::from(text)), results))
+        Some((Ok::<_, !>(Bytes::from(text)), results))
     });
     Ok(HttpResponse::Ok().content_type("text/event-stream").streaming(body))
 }

@@ -49,7 +49,7 @@ pub const KEY_LIFE: Duration = Duration::from_secs(600);
 /// Maximum number of sessions. If there are more, the session that was idle for longest ends.
 pub const SESSIONS_MAX: usize = 32;
 /// Lifetime of a session, from its sign-in.
-pub const SESSION_LIFE: Duration = Duration::from_secs(30 * 24 * 3600);
+pub const SESSION_LIFE: Duration = Duration::from_hours(30 * 24);
 /// Maximum number of host names for other nodes. If there are more, the least recently opened one is removed.
 const HOSTS_MAX: usize = 256;
 /// Maximum number of characters of a node's label in its host name.

@@ -51,7 +51,7 @@ fn listen(text: &str) -> Result<Listen, &'static str> {
         Ok(Listen { ip: Some(addr.ip()), port: addr.port() })
     } else if let Ok(ip) = text.parse() {
         Ok(Listen { ip: Some(ip), port: 0 })
-    } else if let Ok(port) = text.strip_prefix(':').unwrap_or(text).parse() {
+    } else if let Ok(port) = text.trim_prefix(':').parse() {
         Ok(Listen { ip: None, port })
     } else {
         Err("expected IP, IP:PORT or PORT, such as 192.168.1.5:8200")

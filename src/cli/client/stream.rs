@@ -52,7 +52,7 @@ impl<R: BufRead> Events<R> {
                 return Err(too_long());
             }
             let (field, value) = line.split_once(':').unwrap_or((&line, ""));
-            let value = value.strip_prefix(' ').unwrap_or(value);
+            let value = value.trim_prefix(' ');
             match field {
                 "event" => name = value.into(),
                 "data" => data.push(value.to_owned()),

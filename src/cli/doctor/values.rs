@@ -15,7 +15,7 @@ impl CheckedValues {
     pub fn of(rows: &[SettingRow]) -> CheckedValues {
         let path = |key: &str| {
             let path: PathBuf = read(rows, key).unwrap_or_default();
-            (!path.as_os_str().is_empty()).then_some(path)
+            (!path.is_empty()).then_some(path)
         };
         let listen = "network.controller.listen";
         let addr = read::<ZonedIp>(rows, &format!("{listen}.addr"))

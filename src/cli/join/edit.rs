@@ -87,7 +87,7 @@ fn variable(line: &str) -> Option<(String, String)> {
 
 /// Removes quotes and escaping backslashes.
 fn unquoted(value: &str) -> String {
-    let inside = |quote| value.strip_prefix(quote)?.strip_suffix(quote);
+    let inside = |quote| value.strip_circumfix(quote, quote);
     if let Some(inside) = inside('\'') {
         return inside.into();
     }

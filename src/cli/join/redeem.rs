@@ -78,7 +78,7 @@ impl NodeKey {
             None => daemon::state_dir(&node.flags),
         };
         let configured =
-            Some(settings.settings.network.key.clone()).filter(|path| !path.as_os_str().is_empty());
+            Some(settings.settings.network.key.clone()).filter(|path| !path.is_empty());
         let stored = state_dir
             .as_ref()
             .map(|dir| dir.join(KEY_FILE))

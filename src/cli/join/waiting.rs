@@ -25,7 +25,7 @@ use crate::cli::letters::print_note;
 use crate::cli::own_node::OwnNode;
 
 /// How long to wait for a person to run the command on the other machine.
-const WAIT_ON_TERMINAL: Duration = Duration::from_secs(10 * 60);
+const WAIT_ON_TERMINAL: Duration = Duration::from_mins(10);
 /// How long a script waits: twice the longest pause of a member that keeps dialling this address.
 const WAIT_IN_SCRIPT: Duration = Duration::from_secs(60);
 /// Pause before the addresses of the invitation are tried again.

@@ -114,10 +114,10 @@ fn check_address(wanted: SocketAddr, released: &[SocketAddr]) -> Result<(), Stri
 
 fn check_key(loaded: &Loaded) -> Result<(), CliError> {
     let network = &loaded.settings.network;
-    if network.key.as_os_str().is_empty() {
+    if network.key.is_empty() {
         return Ok(());
     }
-    let cert = (!network.cert.as_os_str().is_empty()).then_some(network.cert.as_path());
+    let cert = (!network.cert.is_empty()).then_some(network.cert.as_path());
     let identity = Identity::from_pem(&network.key, cert).map(drop);
     identity.map_err(|error| unusable(format!("cannot load the key of this device: {error}")))
 }

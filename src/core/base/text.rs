@@ -102,9 +102,8 @@ pub fn tame(text: &str, columns_max: usize) -> String {
 /// Splits the text of a letter into lines. Keeps tabs, backslashes, and the invisible characters that emoji and many
 /// scripts need. Escapes all other characters that could act on a terminal or change the order of reading.
 pub fn written(text: &str) -> Vec<String> {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let text = text.strip_suffix('\n').unwrap_or(text);
-    text.split('\n').map(|line| written_line(line.strip_suffix('\r').unwrap_or(line))).collect()
+    let text = text.trim_prefix('\u{feff}').trim_suffix('\n');
+    text.split('\n').map(|line| written_line(line.trim_suffix('\r'))).collect()
 }
 
 fn written_line(line: &str) -> String {

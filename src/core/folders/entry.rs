@@ -58,8 +58,9 @@ impl Kind {
     pub fn fingerprint(&self) -> u64 {
         let hash: [u8; 32] = match self {
             Kind::File { content, .. } => content.hash,
-            other => Sha256::digest(postcard::to_stdvec(other).expect("plain data always encodes"))
-                .into(),
+            other => {
+                Sha256::digest(postcard::to_vec(other).expect("plain data always encodes")).into()
+            }
         };
         u64::from_be_bytes(*hash.first_chunk().expect("32 bytes"))
     }

@@ -224,8 +224,10 @@ impl Index {
 
     /// Adds the row of a path, or replaces it.
     pub fn set(&mut self, path: FolderPath, row: Row) {
-        let value =
-            postcard::to_extend(&(Summary::of(&path, &row), &row), Vec::with_capacity(ROW_BYTES));
+        let value = postcard::serialize_with_flavor(
+            &(Summary::of(&path, &row), &row),
+            Vec::with_capacity(ROW_BYTES),
+        );
         if let Some(old) = self.rows.insert(&path, &value.expect("plain data always encodes")) {
             self.uncount(&path, &decode(&old));
         }
@@ -422,7 +424,8 @@ pub(super) fn digest_of(path: &str, entry: &Entry) -> u64 {
     if entry.version.authors() == 0 {
         return 0;
     }
-    let bytes = postcard::to_extend(&(path, entry), Vec::with_capacity(path.len() + ROW_BYTES));
+    let bytes =
+        postcard::serialize_with_flavor(&(path, entry), Vec::with_capacity(path.len() + ROW_BYTES));
     let bytes = bytes.expect("plain data always encodes");
     u64::from_be_bytes(*Sha256::digest(bytes).first_chunk().expect("32 bytes"))
 }

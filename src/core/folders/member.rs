@@ -36,7 +36,7 @@ const LOST_AFTER: Duration = Duration::from_secs(20);
 /// How often members compare their whole indexes.
 const COMPARE_EVERY: Duration = Duration::from_secs(300);
 /// Replaces [`COMPARE_EVERY`] on a low-power link.
-const LOW_POWER_COMPARE_EVERY: Duration = Duration::from_secs(6 * 3600);
+const LOW_POWER_COMPARE_EVERY: Duration = Duration::from_hours(6);
 /// Minimum interval of progress reports in which only counts have changed.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 /// How often a member that has not confirmed everything is asked again, in case a report was lost.

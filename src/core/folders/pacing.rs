@@ -44,7 +44,7 @@ impl Budget {
         bytes_per_second: 1 << 10,
         bytes_min: 15 << 10,
         first_interval: Duration::from_secs(15),
-        last_interval: Duration::from_secs(3_600),
+        last_interval: Duration::from_hours(1),
     };
 }
 

@@ -147,7 +147,7 @@ mod tests {
         let mut all = accepted(runs());
         assert!(runs().all(|change| all.contains(change)) && !all.contains((7, u64::MAX)));
         assert!(!all.join(&accepted(runs().take(100))));
-        assert!(postcard::to_stdvec(&all).unwrap().len() < 60_000);
+        assert!(postcard::to_vec(&all).unwrap().len() < 60_000);
     }
 
     #[test]
@@ -156,11 +156,11 @@ mod tests {
         let record =
             RemovalRecord { at_ms: 5, accepted: accepted.clone(), reviewed: true, reported: false };
         let bytes = [5, 2, 1, 2, 9, 0xac, 2, 1, 0];
-        assert_eq!(postcard::to_stdvec(&record).unwrap(), bytes);
+        assert_eq!(postcard::to_vec(&record).unwrap(), bytes);
         assert_eq!(postcard::from_bytes::<RemovalRecord>(&bytes).unwrap(), record);
         let folder = FolderId([3; 16]);
         let frame = FolderFrame::Accepted { folder, node: NodeId([4; 32]), at_ms: 5, accepted };
         let bytes = [&[16][..], &[3; 16], &[4; 32], &bytes[..7]].concat();
-        assert_eq!(postcard::to_stdvec(&frame).unwrap(), bytes);
+        assert_eq!(postcard::to_vec(&frame).unwrap(), bytes);
     }
 }

@@ -192,7 +192,7 @@ fn reported(node: &NodeView, problem: &Reported, facts: &Facts) -> Option<Findin
     finding.source = Source::Report;
     finding.count = problem.count.into();
     let since_ms = u64::from(problem.since_s) * 1000;
-    finding.since_ms = Some(since_ms).filter(|_| problem.kind != Kind::Clock);
+    finding.since_ms = (problem.kind != Kind::Clock).then_some(since_ms);
     if problem.kind == Kind::DiskStalled && problem.folder.is_none() {
         finding.text = "the disk with kith's state does not respond".into();
     }

@@ -102,7 +102,7 @@ impl MailKeys {
 
     /// Encodes the keys for a card: a version byte, then postcard.
     pub fn encode(&self) -> Blob<512> {
-        let bytes = postcard::to_extend(self, vec![MailKeys::VERSION]);
+        let bytes = postcard::serialize_with_flavor(self, vec![MailKeys::VERSION]);
         let bytes = bytes.expect("bounded values always encode");
         Blob::new(bytes).expect("three keys and three ids have at most 240 bytes")
     }
@@ -112,8 +112,8 @@ impl MailKeys {
         if version != MailKeys::VERSION {
             return Err(BadKeys::Version(version));
         }
-        match postcard::take_from_bytes::<MailKeys>(rest) {
-            Ok((keys, [])) if keys.short.id != 0 && keys.long.id != 0 => Ok(keys),
+        match postcard::from_bytes_exact::<MailKeys>(rest) {
+            Ok(keys) if keys.short.id != 0 && keys.long.id != 0 => Ok(keys),
             _ => Err(BadKeys::Malformed),
         }
     }

@@ -82,7 +82,7 @@ mod tests {
     #[test]
     fn the_longest_sequence_has_the_stated_length() {
         let longest = Sequence { order: u64::MAX, after: Some(IdPrefix([0xff; 4])) };
-        assert_eq!(postcard::to_stdvec(&longest).unwrap().len(), SEQUENCE_BYTES_MAX);
+        assert_eq!(postcard::to_vec(&longest).unwrap().len(), SEQUENCE_BYTES_MAX);
     }
 
     proptest! {

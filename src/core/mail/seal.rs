@@ -91,7 +91,7 @@ impl ContentKind {
 
     /// The body on the wire. It begins with the sequence, if there is one.
     fn encode_body(self, body: &[u8]) -> Vec<u8> {
-        let head = self.sequence().map(|sequence| postcard::to_stdvec(&sequence));
+        let head = self.sequence().map(|sequence| postcard::to_vec(&sequence));
         let mut bytes = head.transpose().expect("bounded values always encode").unwrap_or_default();
         bytes.extend_from_slice(body);
         bytes
@@ -229,7 +229,8 @@ fn seal_plain(
     crypto: &dyn Crypto,
     seed: &[u8; 32],
 ) -> Result<Vec<u8>, SealError> {
-    let text = postcard::to_extend(plain, vec![VERSION]).expect("bounded values always encode");
+    let text = postcard::serialize_with_flavor(plain, vec![VERSION])
+        .expect("bounded values always encode");
     encrypt(reader, to, seed, |enc| {
         let sig = crypto.sign(&signed(&text, reader, enc));
         [text.as_slice(), &sig].concat()
@@ -274,7 +275,7 @@ pub fn open(
     if version != VERSION {
         return Err(OpenError::Version(version));
     }
-    let Ok((plain, [])) = postcard::take_from_bytes::<EncodedContent>(rest) else {
+    let Ok(plain) = postcard::from_bytes_exact::<EncodedContent>(rest) else {
         return Err(OpenError::Malformed);
     };
     if !crypto.verify(&plain.sender_key, &signed(text, reader, &enc), sig) {

@@ -223,14 +223,14 @@ impl Fragment {
         self.check()?;
         let bytes = Blob::new(self.bytes.clone()).map_err(|_| BadFragment)?;
         let Fragment { index, k, n, len, share, .. } = *self;
-        postcard::to_stdvec(&EncodedFragment { index, k, n, len, share, bytes })
+        postcard::to_vec(&EncodedFragment { index, k, n, len, share, bytes })
             .map_err(|_| BadFragment)
     }
 
     /// Decodes what [`Fragment::encode`] wrote. Refuses fragments with bytes left over or with numbers that contradict
     /// one another.
     pub fn decode(bytes: &[u8]) -> Result<Fragment, BadFragment> {
-        let Ok((encoded, [])) = postcard::take_from_bytes::<EncodedFragment>(bytes) else {
+        let Ok(encoded) = postcard::from_bytes_exact::<EncodedFragment>(bytes) else {
             return Err(BadFragment);
         };
         let EncodedFragment { index, k, n, len, share, bytes } = encoded;

@@ -225,7 +225,7 @@ impl RealSealer {
     }
 
     fn wrap_reply(&self, block: &[u8], word: MailboxReply) -> Result<Vec<SealedPacket>, String> {
-        let text = postcard::to_stdvec(&word).map_err(in_words)?;
+        let text = postcard::to_vec(&word).map_err(in_words)?;
         let (first, packet) = onion::reply(block, &text, PacketSize::Small).map_err(in_words)?;
         Ok(vec![SealedPacket { first, packet, reply: None }])
     }
@@ -306,9 +306,9 @@ impl Sealer for RealSealer {
         match peeled.to {
             NextStop::Next { id, packet } => PeelResult::Forward { tag, next: id, packet },
             NextStop::Reply { mark, sealed } => PeelResult::Reply { tag, mark, sealed },
-            NextStop::Us { text } => match postcard::take_from_bytes(&text) {
-                Ok((InnerPacket::Letter(sealed), [])) => self.open(&peel, Some(tag), &sealed),
-                Ok((InnerPacket::Store { reader, token, expires_ms, block, sealed }, [])) => {
+            NextStop::Us { text } => match postcard::from_bytes_exact(&text) {
+                Ok(InnerPacket::Letter(sealed)) => self.open(&peel, Some(tag), &sealed),
+                Ok(InnerPacket::Store { reader, token, expires_ms, block, sealed }) => {
                     let (block, sealed) = (block.to_vec(), sealed.to_vec());
                     PeelResult::Store { tag, reader, token, expires_ms, block, sealed }
                 }
@@ -347,7 +347,7 @@ fn wrap_part(
             (InnerPacket::Store { reader, token, expires_ms, block, sealed }, reply)
         }
     };
-    let text = postcard::to_stdvec(&parcel).map_err(in_words)?;
+    let text = postcard::to_vec(&parcel).map_err(in_words)?;
     let size = PacketSize::for_text(text.len()).ok_or("it does not fit in a packet")?;
     let packet = onion::wrap(&text, size, &part.route, &seed()).map_err(in_words)?;
     let first = part.route.first().map(|hop| hop.id).ok_or("there is no route")?;
@@ -357,10 +357,7 @@ fn wrap_part(
 fn read_reply(key: ReplyKey) -> ReadReply {
     ReadReply(Arc::new(move |sealed| {
         let text = key.open(sealed).ok()?;
-        match postcard::take_from_bytes(&text) {
-            Ok((word, [])) => Some(word),
-            _ => None,
-        }
+        postcard::from_bytes_exact(&text).ok()
     }))
 }
 

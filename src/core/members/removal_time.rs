@@ -73,7 +73,7 @@ mod tests {
         let id = NodeId([7; 32]);
         let statement = removed_at(id, 0x0102_0304_0506);
         let bytes = [&[3][..], b"removed\0", &[0, 0, 1, 2, 3, 4, 5, 6], &id.0, &[0, 2]].concat();
-        assert_eq!(postcard::to_stdvec(&statement).unwrap(), bytes);
+        assert_eq!(postcard::to_vec(&statement).unwrap(), bytes);
         assert_eq!(time_in(&statement), Some((id, 0x0102_0304_0506)));
         let role = Statement::Folder { folder: [1; 16], id, serial: 0, role: FolderRole::Read };
         assert_eq!(time_in(&role), None);

@@ -18,7 +18,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 /// How soon a member's new version or state is saved.
 const NEWS_WITHIN: Duration = Duration::from_secs(2);
 /// How soon a newer time of contact is saved.
-const CONTACT_WITHIN: Duration = Duration::from_secs(30 * 60);
+const CONTACT_WITHIN: Duration = Duration::from_mins(30);
 
 /// What follows a write.
 #[derive(Debug)]

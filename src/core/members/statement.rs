@@ -115,7 +115,7 @@ pub struct Signed {
 
 impl Signed {
     pub fn new(list: ListId, statement: &Statement, signer: &dyn Crypto) -> Signed {
-        let body = postcard::to_stdvec(&(list, statement)).expect("plain data always encodes");
+        let body = postcard::to_vec(&(list, statement)).expect("plain data always encodes");
         let sig = signer.sign(&domain_separated(PURPOSE, &body));
         Signed {
             key: signer.key(),
@@ -142,7 +142,7 @@ impl Signed {
         };
         // Postcard accepts padded integers, which would give one statement many ids.
         let canonical =
-            postcard::to_stdvec(&(named, &statement)).is_ok_and(|bytes| bytes == *self.body);
+            postcard::to_vec(&(named, &statement)).is_ok_and(|bytes| bytes == *self.body);
         let valid = canonical
             && named == list
             && crypto.verify(&self.key, &domain_separated(PURPOSE, &self.body), &self.sig);

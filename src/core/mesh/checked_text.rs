@@ -18,7 +18,7 @@ pub enum Unreadable {
 }
 
 pub fn encode(value: &impl Serialize) -> String {
-    let mut bytes = postcard::to_stdvec(value).expect("plain data always encodes");
+    let mut bytes = postcard::to_vec(value).expect("plain data always encodes");
     bytes.extend(check(&bytes));
     BASE32_NOPAD.encode(&bytes).to_ascii_lowercase()
 }
@@ -32,10 +32,8 @@ pub fn decode<T: DeserializeOwned>(body: &str) -> Result<T, Unreadable> {
 /// Reads the bytes of a body.
 pub fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Unreadable> {
     let intact = bytes.split_last_chunk().filter(|(content, found)| check(content) == **found);
-    match postcard::take_from_bytes(intact.ok_or(Unreadable::Checksum)?.0) {
-        Ok((value, [])) => Ok(value),
-        _ => Err(Unreadable::Content),
-    }
+    postcard::from_bytes_exact(intact.ok_or(Unreadable::Checksum)?.0)
+        .map_err(|_| Unreadable::Content)
 }
 
 pub fn check(content: &[u8]) -> [u8; CHECK_BYTES] {

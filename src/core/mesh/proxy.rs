@@ -88,7 +88,7 @@ impl FromStr for Proxy {
 }
 
 fn parse_server(text: &str, default_port: u16) -> Result<String, ProxyUrlError> {
-    let text = text.strip_suffix('/').unwrap_or(text);
+    let text = text.trim_suffix('/');
     if text.contains('/') || text.parse::<Ipv6Addr>().is_ok() {
         return Err(ProxyUrlError::Server);
     }

@@ -390,19 +390,16 @@ impl SignedRecord {
 
 /// Decodes a record's body. Extra bytes at the end are an error.
 fn parse<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> Result<T, BadRecord> {
-    match postcard::take_from_bytes(bytes) {
-        Ok((value, [])) => Ok(value),
-        _ => Err(BadRecord::Body),
-    }
+    postcard::from_bytes_exact(bytes).map_err(|_| BadRecord::Body)
 }
 
 impl Record {
     /// Signs `body` with the node's own key.
     pub fn sign(body: RecordBody, crypto: &dyn Crypto) -> Record {
         let (kind, bytes) = match &body {
-            RecordBody::Card(card) => (RecordKind::Card, postcard::to_stdvec(&**card)),
-            RecordBody::Links(links) => (RecordKind::Links, postcard::to_stdvec(links)),
-            RecordBody::Cast(cast) => (RecordKind::Cast, postcard::to_stdvec(cast)),
+            RecordBody::Card(card) => (RecordKind::Card, postcard::to_vec(&**card)),
+            RecordBody::Links(links) => (RecordKind::Links, postcard::to_vec(links)),
+            RecordBody::Cast(cast) => (RecordKind::Cast, postcard::to_vec(cast)),
         };
         let (id, ver) = body.id_and_ver();
         let bytes = bytes.expect("a record of bounded lists always encodes");

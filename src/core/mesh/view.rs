@@ -55,8 +55,8 @@ impl NodeView {
     pub fn outdated_version(&self) -> Option<String> {
         let version = self.card.tag(VERSION_TAG).filter(|version| is_outdated(version))?;
         let version = escape(version);
-        Some(format!("it last ran kith {version}, which cannot connect to this version"))
-            .filter(|_| !self.state.is_online())
+        (!self.state.is_online())
+            .then(|| format!("it last ran kith {version}, which cannot connect to this version"))
     }
 }
 

@@ -98,14 +98,14 @@ impl Attributes {
         let Some((&VERSION, bytes)) = bytes.split_first() else {
             return Err(BadAttributes::Unreadable);
         };
-        let Ok((attributes, [])) = postcard::take_from_bytes::<Attributes>(bytes) else {
+        let Ok(attributes) = postcard::from_bytes_exact::<Attributes>(bytes) else {
             return Err(BadAttributes::Unreadable);
         };
         attributes.check(manifest).map(|()| attributes)
     }
 
     pub fn encode(&self) -> Vec<u8> {
-        let bytes = postcard::to_extend(self, vec![VERSION]);
+        let bytes = postcard::serialize_with_flavor(self, vec![VERSION]);
         bytes.expect("plain data always encodes")
     }
 

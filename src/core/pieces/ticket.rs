@@ -14,6 +14,7 @@ use kith_base::wire::bounded::List;
 use kith_mesh::NodeId;
 use kith_mesh::checked_text::{self, CHECK_BYTES, Unreadable};
 use kith_mesh::invitation::is_invitation;
+use postcard::{DecodeError, DeserializerError};
 use serde::{Deserialize, Serialize};
 
 use super::attributes::AttributesId;
@@ -282,7 +283,7 @@ fn whole_bytes(letters: &str) -> Vec<u8> {
 /// Guesses what is wrong with bytes that are not a ticket. The content tells where the ticket should end.
 fn guess(bytes: &[u8]) -> BadTicket {
     match postcard::take_from_bytes::<Ticket>(bytes) {
-        Err(postcard::Error::DeserializeUnexpectedEnd) => BadTicket::CutShort,
+        Err(DeserializerError::Decode(DecodeError::Pop(_))) => BadTicket::CutShort,
         Ok((_, rest)) if rest.len() < CHECK_BYTES => BadTicket::CutShort,
         Ok((_, rest)) if rest.len() > CHECK_BYTES => BadTicket::LeftOver,
         _ => BadTicket::Checksum,
@@ -493,7 +494,7 @@ mod tests {
         // The bytes have four holders. This is one more than [`HINTS_MAX`].
         let file = FileId([1; 32]);
         let four = vec![(NodeId([2; 32]), SocketAddr::from(([127, 0, 0, 1], 1))); 4];
-        let mut bytes = postcard::to_stdvec(&(file, 5u64, four)).expect("encodes");
+        let mut bytes = postcard::to_vec(&(file, 5u64, four)).expect("encodes");
         bytes.extend(checked_text::check(&bytes));
         assert_eq!(parsed(&bytes), Err(BadTicket::Content));
     }
@@ -504,7 +505,7 @@ mod tests {
         let attributes = Some(AttributesId { hash: [3; 32], bytes: 700 });
         let hints = Hints { holders: vec![holder], attributes, sender: None };
         let ticket = Ticket { file: FileId([1; 32]), bytes: 5, hints };
-        let bytes = postcard::to_stdvec(&ticket).expect("encodes");
+        let bytes = postcard::to_vec(&ticket).expect("encodes");
         let nowhere = (NodeId([3; 32]), "[100::2bc]:0".parse().expect("good"));
         let released: (FileId, u64, Vec<(NodeId, SocketAddr)>) =
             postcard::from_bytes(&bytes).expect("the same fields");
@@ -518,7 +519,7 @@ mod tests {
         let attributes = Some(AttributesId { hash: [3; 32], bytes: 700 });
         let hints = Hints { holders: holders.to_vec(), attributes, sender: Some(sender) };
         let mut ticket = Ticket { file: FileId([1; 32]), bytes: 5, hints };
-        let bytes = postcard::to_stdvec(&ticket).expect("encodes");
+        let bytes = postcard::to_vec(&ticket).expect("encodes");
         let (_, _, released): (FileId, u64, Vec<(NodeId, SocketAddr)>) =
             postcard::from_bytes(&bytes).expect("the same fields");
         assert_eq!(released[1..], [holders[0], (sender, "[100::]:0".parse().expect("good"))]);

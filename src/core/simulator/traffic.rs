@@ -150,7 +150,7 @@ fn gossip_bytes(gossip: &Gossip) -> (Kind, u64) {
 
 /// The size of a message, measured by encoding it. This is for messages that are too rare for a formula.
 fn encoded(message: &impl serde::Serialize) -> u64 {
-    postcard::experimental::serialized_size(message).map_or(0, |bytes| bytes as u64)
+    postcard::serialized_size(message).map_or(0, |bytes| bytes as u64)
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@
 //! a number (4 bytes, big-endian) and an onion of one of two lengths. Kind 11 is bytes of a stream: its number (4
 //! bytes, big-endian) and the bytes.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{BufMut, Bytes};
 use kith_base::wire::PAYLOAD_BYTES_MAX;
 use kith_base::wire::bounded::List;
 use kith_folders::frame::FolderFrame;
@@ -25,6 +25,7 @@ use kith_mesh::shouts::ShoutMessage;
 use kith_pieces::BLOCK_BYTES;
 use kith_pieces::frame::PieceFrame;
 use kith_streams::{StreamFrame, StreamId};
+use postcard::DeserializerError;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -299,26 +300,24 @@ impl Frame {
 
 /// Encodes a frame, with its length in front. Fails if the frame is too large. No message of the mesh is that large.
 pub fn encode(frame: &Frame) -> Result<Bytes, FrameError> {
-    let mut buffer = BytesMut::with_capacity(128);
+    let mut buffer = Vec::with_capacity(128);
     buffer.put_u32(0);
     buffer.put_u8(frame.kind());
-    let writer = AppendTo(buffer);
     let written = match frame {
-        Frame::Knock(knock) => postcard::serialize_with_flavor(knock, writer),
-        Frame::Hello(hello) => postcard::serialize_with_flavor(hello, writer),
-        Frame::Ready => Ok(writer.0),
-        Frame::Bye(bye) => postcard::serialize_with_flavor(bye, writer),
-        Frame::Beat(beat) => postcard::serialize_with_flavor(beat, writer),
-        Frame::Gossip(gossip) => postcard::serialize_with_flavor(gossip, writer),
-        Frame::Pieces(pieces) => postcard::serialize_with_flavor(pieces, writer),
-        Frame::Mail(mail) => postcard::serialize_with_flavor(mail, writer),
-        Frame::Stream(stream) => postcard::serialize_with_flavor(stream, writer),
-        Frame::Folders(folders) => postcard::serialize_with_flavor(folders, writer),
-        Frame::Address(address) => postcard::serialize_with_flavor(address, writer),
-        Frame::Members(members) => postcard::serialize_with_flavor(members, writer),
-        Frame::Compressed(compressed) => postcard::serialize_with_flavor(compressed, writer),
+        Frame::Knock(knock) => postcard::serialize_with_flavor(knock, buffer),
+        Frame::Hello(hello) => postcard::serialize_with_flavor(hello, buffer),
+        Frame::Ready => Ok(buffer),
+        Frame::Bye(bye) => postcard::serialize_with_flavor(bye, buffer),
+        Frame::Beat(beat) => postcard::serialize_with_flavor(beat, buffer),
+        Frame::Gossip(gossip) => postcard::serialize_with_flavor(gossip, buffer),
+        Frame::Pieces(pieces) => postcard::serialize_with_flavor(pieces, buffer),
+        Frame::Mail(mail) => postcard::serialize_with_flavor(mail, buffer),
+        Frame::Stream(stream) => postcard::serialize_with_flavor(stream, buffer),
+        Frame::Folders(folders) => postcard::serialize_with_flavor(folders, buffer),
+        Frame::Address(address) => postcard::serialize_with_flavor(address, buffer),
+        Frame::Members(members) => postcard::serialize_with_flavor(members, buffer),
+        Frame::Compressed(compressed) => postcard::serialize_with_flavor(compressed, buffer),
         Frame::Packet(packet) => {
-            let mut buffer = writer.0;
             buffer.put_u32(packet.number);
             buffer.put_slice(&packet.bytes);
             Ok(buffer)
@@ -331,7 +330,7 @@ pub fn encode(frame: &Frame) -> Result<Bytes, FrameError> {
         Ok(short) if len <= max => buffer[..LENGTH_BYTES].copy_from_slice(&short.to_be_bytes()),
         _ => return Err(FrameError::TooLong { len, max }),
     }
-    Ok(buffer.freeze())
+    Ok(buffer.into())
 }
 
 /// Checks an announced length (of kind and payload) before memory is allocated for it.
@@ -378,8 +377,8 @@ fn packet(payload: &[u8]) -> Result<OnionPacket, FrameError> {
 }
 
 pub(super) fn read<T: DeserializeOwned>(kind: u8, payload: &[u8]) -> Result<T, FrameError> {
-    match postcard::take_from_bytes(payload) {
-        Ok((value, [])) => Ok(value),
+    match postcard::from_bytes_exact(payload) {
+        Ok(value) => Ok(value),
         _ if is_unknown_message::<T>(payload) => Err(FrameError::Unknown(kind)),
         _ => Err(FrameError::Malformed(kind)),
     }
@@ -390,29 +389,8 @@ pub(super) fn read<T: DeserializeOwned>(kind: u8, payload: &[u8]) -> Result<T, F
 fn is_unknown_message<T: DeserializeOwned>(payload: &[u8]) -> bool {
     postcard::take_from_bytes::<u32>(payload).is_ok_and(|(_, fields)| {
         let number = &payload[..payload.len() - fields.len()];
-        matches!(postcard::from_bytes::<T>(number), Err(postcard::Error::SerdeDeCustom))
+        matches!(postcard::from_bytes::<T>(number), Err(DeserializerError::Custom(_)))
     })
-}
-
-/// Lets postcard write after the header.
-struct AppendTo(BytesMut);
-
-impl postcard::ser_flavors::Flavor for AppendTo {
-    type Output = BytesMut;
-
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
-        self.0.put_u8(byte);
-        Ok(())
-    }
-
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
-        self.0.put_slice(bytes);
-        Ok(())
-    }
-
-    fn finalize(self) -> postcard::Result<BytesMut> {
-        Ok(self.0)
-    }
 }
 
 #[cfg(test)]

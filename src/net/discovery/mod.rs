@@ -43,7 +43,7 @@ const REPEAT_EVERY: Duration = Duration::from_secs(120);
 /// How long a node browses in a crowd. The library first refreshes a record after 96 s.
 const BROWSE_FOR: Duration = Duration::from_secs(80);
 /// How long one private announcement is used, and when a node in a crowd browses again.
-const RENEW_EVERY: Duration = Duration::from_secs(3600);
+const RENEW_EVERY: Duration = Duration::from_hours(1);
 /// Maximum time for asking the library to shut down.
 const SHUTDOWN_PATIENCE: Duration = Duration::from_secs(10);
 /// Pause between two requests to shut down.

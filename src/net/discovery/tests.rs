@@ -210,8 +210,8 @@ fn a_library_that_did_not_take_the_end_is_told_again_by_the_watch() {
     running.ending.store(true, Ordering::Relaxed);
     assert_eq!(watch.watch(|_| {}), WatchEnd::Stopped);
     let begun = Instant::now();
-    let runs = Ok(mdns_sd::DaemonStatus::Running);
-    while library.status().is_ok_and(|s| s.recv_timeout(CHECK_EVERY) == runs) {
+    let runs = |status| matches!(status, Ok(mdns_sd::DaemonStatus::Running(_)));
+    while library.status().is_ok_and(|s| runs(s.recv_timeout(CHECK_EVERY))) {
         assert!(begun.elapsed().as_secs() < 10, "it goes on announcing");
     }
 }

@@ -27,7 +27,7 @@ use tokio::time::timeout;
 use crate::cadence::{self, Cadence};
 
 /// The lease that is requested: how long the router keeps the port open without a renewal, for example after a crash.
-const LEASE: Duration = Duration::from_secs(3600);
+const LEASE: Duration = Duration::from_hours(1);
 /// How often the route to the router is read.
 const LOOK_EVERY: Duration = cadence::TICK;
 /// Maximum duration of one request, over all protocols.

@@ -223,7 +223,7 @@ mod tests {
     async fn a_handshake_that_hangs_is_begun_anew_with_small_packets() {
         let hangs = std::future::pending::<Result<u8, ConnectionEnd>>;
         let ends = |how: Result<u8, ConnectionEnd>| std::future::ready(how);
-        let (now, later) = (Duration::ZERO, Duration::from_secs(3600));
+        let (now, later) = (Duration::ZERO, Duration::from_hours(1));
         assert_eq!(full_or_small(now, hangs(), || ends(Ok(2))).await, Ok(2));
         assert_eq!(full_or_small(later, ends(Ok(1)), hangs).await, Ok(1));
         assert_eq!(

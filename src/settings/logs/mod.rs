@@ -214,8 +214,7 @@ impl Logs {
 /// Shortens a text that is longer than [`TEXT_BYTES_MAX`], without cutting a character in two.
 fn cut(mut text: String) -> String {
     if text.len() > TEXT_BYTES_MAX {
-        let whole = (0..=TEXT_BYTES_MAX).rev().find(|at| text.is_char_boundary(*at));
-        text.truncate(whole.unwrap_or(0));
+        text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
         text.push('…');
     }
     text

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io;
 
 use parking_lot::{Mutex, MutexGuard};
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 const BLOCK: u64 = 4096;
 
@@ -78,11 +78,11 @@ fn touched(offset: u64, bytes: usize) -> impl Iterator<Item = (u64, usize, usize
 }
 
 impl StorageBackend for Overlay {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.layers().len)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let layers = self.layers();
         layers.check(offset, out.len())?;
         let mut done = 0;
@@ -94,7 +94,7 @@ impl StorageBackend for Overlay {
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         let mut layers = self.layers();
         if len < layers.len {
             // Truncated bytes must read as zeros if the file grows again.
@@ -109,11 +109,11 @@ impl StorageBackend for Overlay {
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let mut layers = self.layers();
         layers.check(offset, data.len())?;
         let mut done = 0;

@@ -171,7 +171,7 @@ impl FolderRules {
         let known = marks.into_iter().flat_map(|mark| self.marks.matching(mark));
         let left = known.filter(|(mark, old)| {
             matches!(mark, Mark::Identity(..))
-                || Meta::of_path(&paths::below(&self.root, old)).is_err()
+                || Meta::of_path(paths::below(&self.root, old)).is_err()
         });
         left.map(|(_, old)| old.clone()).collect()
     }

@@ -39,7 +39,7 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         let seen = BTreeSet::from([canonical(home.path()).unwrap().join("db"), "/other".into()]);
         let mapped = MappedFiles(Mutex::new(Some((Instant::now(), seen))));
-        assert_eq!(mapped.below(home.path(), Duration::from_secs(3600)), [Path::new("db")]);
+        assert_eq!(mapped.below(home.path(), Duration::from_hours(1)), [Path::new("db")]);
         assert!(mapped.below(home.path(), Duration::ZERO).is_empty());
     }
 }

@@ -299,7 +299,7 @@ impl Partial {
     fn reduce_promise(&self, bytes: u64) {
         let reduce = |promised: u64| Some(promised.saturating_sub(bytes));
         let (Ok(before) | Err(before)) =
-            self.promised.fetch_update(Ordering::Relaxed, Ordering::Relaxed, reduce);
+            self.promised.try_update(Ordering::Relaxed, Ordering::Relaxed, reduce);
         self.promised_by_all.fetch_sub(before.min(bytes), Ordering::Relaxed);
     }
 

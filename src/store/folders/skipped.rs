@@ -78,8 +78,7 @@ impl Skipped {
     /// The path of each file, relative to the root, and why the file is not shared.
     pub fn all(&self, root: &Path) -> Vec<(String, String)> {
         let below = |path: &PathBuf| {
-            String::from_utf8_lossy(&name::of_relative(path.strip_prefix(root).unwrap_or(path)))
-                .into_owned()
+            String::from_utf8_lossy(&name::of_relative(path.trim_prefix(root))).into_owned()
         };
         self.table().files.iter().map(|(path, entry)| (below(path), entry.why.clone())).collect()
     }

@@ -30,7 +30,7 @@ use crate::paths;
 /// The directory in `.kith` with files that are not whole yet, or are being replaced.
 pub(super) const NEW: &str = "new";
 /// How long a partial file is kept after the last write to it, while it may still be needed.
-const KEPT: Duration = Duration::from_secs(7 * 24 * 3_600);
+const KEPT: Duration = Duration::from_hours(7 * 24);
 
 /// A part of a file, received from another member.
 #[derive(Clone, Copy, Debug)]

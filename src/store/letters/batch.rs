@@ -94,7 +94,7 @@ pub(super) fn first_up_to(
     most: usize,
 ) -> RedbResult<Vec<(Vec<u8>, Vec<u8>)>> {
     let mut rows = Vec::new();
-    for row in table.range::<&[u8]>(..=last)?.take(most) {
+    for row in table.range(..=last)?.take(most) {
         let (key, value) = row?;
         rows.push((key.value().to_vec(), value.value().to_vec()));
     }

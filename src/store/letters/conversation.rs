@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use kith_mail::rows::{InLetter, OutLetter};
 use kith_mesh::NodeId;
-use redb::ReadTransaction;
+use redb::{ReadTransaction, ReadableTable};
 
 use super::LetterStore;
 use super::tables::{
@@ -99,7 +99,7 @@ fn last_sent(
 ) -> RedbResult<VecDeque<Stamp>> {
     let (first, end) = (with_key(with, 0), with_key(with, before));
     let index = read.open_table(OUT_WITH)?;
-    let rows = index.range::<&[u8]>(&first[..]..&end[..])?.rev().take(limit);
+    let rows = index.range(&first[..]..&end[..])?.rev().take(limit);
     rows.map(|row| {
         let (key, value) = row?;
         Ok((number(value.value(), 0, OUT_WITH)?, number(key.value(), 32, OUT_WITH)?))
@@ -117,7 +117,7 @@ fn last_came(
     let mut stamps: Vec<Stamp> = Vec::new();
     for was_read in [false, true] {
         let (first, end) = (in_with_key(with, was_read, 0), in_with_key(with, was_read, before));
-        for row in index.range::<&[u8]>(&first[..]..&end[..])?.rev().take(limit) {
+        for row in index.range(&first[..]..&end[..])?.rev().take(limit) {
             let (key, value) = row?;
             stamps.push((number(value.value(), 0, IN_WITH)?, number(key.value(), 33, IN_WITH)?));
         }
@@ -130,14 +130,15 @@ fn last_came(
 
 fn load_sent(read: &ReadTransaction, written: u64) -> RedbResult<ConversationLetter> {
     let letter = out_row(&read.open_table(OUT_ROWS)?, written)?;
-    let text = read.open_table(OUT_TEXTS)?.get(&written.to_be_bytes()[..])?;
+    let text = read.open_table(OUT_TEXTS)?.get_owned(&written.to_be_bytes()[..])?;
     Ok(ConversationLetter::Sent { letter, body: text.map(|text| text.value().into()) })
 }
 
 fn load_came(read: &ReadTransaction, seq: u64) -> RedbResult<ConversationLetter> {
     let key = seq.to_be_bytes();
     let was_read = read.open_table(IN_UNREAD)?.get(&key[..])?.is_none();
-    let value = read.open_table(IN_LETTERS)?.get(&key[..])?.ok_or_else(|| damaged(IN_LETTERS))?;
+    let value =
+        read.open_table(IN_LETTERS)?.get_owned(&key[..])?.ok_or_else(|| damaged(IN_LETTERS))?;
     let letter = in_letter(seq, was_read, value.value())?;
     ordered(&read.open_table(IN_WITH)?, letter).map(ConversationLetter::Came)
 }

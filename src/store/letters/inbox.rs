@@ -130,7 +130,7 @@ impl Batch<'_> {
     pub fn delete_all_from(&mut self, from: &NodeId, limit: usize) -> RedbResult<u64> {
         let (first, end) = (in_with_key(from, false, 0), in_with_key(from, true, u64::MAX));
         let mut numbers = Vec::new();
-        for row in self.tables.in_with.range::<&[u8]>(&first[..]..=&end[..])?.take(limit) {
+        for row in self.tables.in_with.range(&first[..]..=&end[..])?.take(limit) {
             numbers.push(number(row?.0.value(), 33, IN_WITH)?);
         }
         for seq in &numbers {
@@ -166,7 +166,7 @@ impl Batch<'_> {
     /// The numbers of the letters with this sender and id. Some of these letters may have been deleted already.
     fn numbers_of(&self, from: &NodeId, id: &LetterId) -> RedbResult<Vec<u64>> {
         let (first, last) = (name_key(from, id, 0), name_key(from, id, u64::MAX));
-        let rows = self.tables.in_names.range::<&[u8]>(&first[..]..=&last[..])?;
+        let rows = self.tables.in_names.range(&first[..]..=&last[..])?;
         rows.map(|row| number(row?.0.value(), 48, IN_NAMES)).collect()
     }
 
@@ -189,7 +189,7 @@ impl Batch<'_> {
         let mut last = (0, 0);
         for read in [false, true] {
             let (first, end) = (in_with_key(from, read, 0), in_with_key(from, read, u64::MAX));
-            let mut rows = self.tables.in_with.range::<&[u8]>(&first[..]..=&end[..])?;
+            let mut rows = self.tables.in_with.range(&first[..]..=&end[..])?;
             if let Some(row) = rows.next_back() {
                 let (key, value) = row?;
                 let found = (number(key.value(), 33, IN_WITH)?, number(value.value(), 0, IN_WITH)?);
@@ -202,7 +202,7 @@ impl Batch<'_> {
     /// Whether a letter with this sender and id counts as a duplicate.
     fn seen(&self, from: &NodeId, id: &LetterId) -> RedbResult<bool> {
         let (first, last) = (name_key(from, id, 0), name_key(from, id, u64::MAX));
-        let mut rows = self.tables.in_names.range::<&[u8]>(&first[..]..=&last[..])?;
+        let mut rows = self.tables.in_names.range(&first[..]..=&last[..])?;
         match rows.next_back() {
             Some(row) => Ok(row?.1.value() == [1]),
             None => Ok(false),

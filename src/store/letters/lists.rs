@@ -74,8 +74,8 @@ impl LetterStore {
     pub fn body(&self, id: &LetterId) -> Result<Option<Arc<[u8]>>, DbError> {
         self.look(|read| {
             let Some(written) = written(read, id)? else { return Ok(None) };
-            let text = read.open_table(OUT_TEXTS)?.get(&written.to_be_bytes()[..])?;
-            Ok(text.map(|text| text.value().into()))
+            let texts = read.open_table(OUT_TEXTS)?;
+            Ok(texts.get(&written.to_be_bytes()[..])?.map(|text| text.value().into()))
         })
     }
 
@@ -100,7 +100,7 @@ impl LetterStore {
             };
             let (first, last) = (with_key(with, 0), with_key(with, u64::MAX));
             let index = read.open_table(OUT_WITH)?;
-            for row in index.range::<&[u8]>(&first[..]..=&last[..])?.rev().take(limit) {
+            for row in index.range(&first[..]..=&last[..])?.rev().take(limit) {
                 letters.push(out_row(&rows, number(row?.0.value(), 32, OUT_WITH)?)?);
             }
             Ok(letters)
@@ -207,7 +207,7 @@ impl LetterStore {
             let first = kept_key(reader, now_ms, &[0; 16]);
             let last = kept_key(reader, u64::MAX, &[0xff; 16]);
             let (mut letters, mut bytes) = (Vec::new(), 0);
-            for row in read.open_table(KEPT)?.range::<&[u8]>(&first[..]..=&last[..])? {
+            for row in read.open_table(KEPT)?.range(&first[..]..=&last[..])? {
                 let (key, sealed) = row?;
                 let (key, sealed) = (key.value(), sealed.value());
                 let token = part(key, 40, KEPT)?;
@@ -283,7 +283,7 @@ impl LetterStore {
 fn kept_tokens(read: &ReadTransaction) -> RedbResult<Vec<KeptToken>> {
     let end = token_key(&Withdrawal::READER, &[0; 16]);
     let table = read.open_table(KEPT_TOKENS)?;
-    let rows = table.range::<&[u8]>(..&end[..])?.take(RECALLED_TOKENS_MAX);
+    let rows = table.range(..&end[..])?.take(RECALLED_TOKENS_MAX);
     rows.map(|row| {
         let (key, value) = row?;
         Ok(KeptToken {
@@ -326,7 +326,7 @@ fn load_letters(
 /// All letter numbers from `first` on, in order. They are the keys of `table`.
 fn all_numbers(read: &ReadTransaction, table: Table, first: u64) -> RedbResult<Numbers> {
     let first = first.to_be_bytes();
-    let rows = read.open_table(table)?.range::<&[u8]>(&first[..]..)?;
+    let rows = read.open_table(table)?.range_owned(&first[..]..)?;
     Ok(Box::new(rows.map(move |row| number(row?.0.value(), 0, table))))
 }
 
@@ -338,7 +338,7 @@ fn numbers_of(
     first: u64,
 ) -> RedbResult<Numbers> {
     let (first, last) = (in_with_key(with, was_read, first), in_with_key(with, was_read, u64::MAX));
-    let rows = read.open_table(IN_WITH)?.range::<&[u8]>(&first[..]..=&last[..])?;
+    let rows = read.open_table(IN_WITH)?.range_owned(&first[..]..=&last[..])?;
     Ok(Box::new(rows.map(|row| number(row?.0.value(), 33, IN_WITH))))
 }
 

@@ -237,7 +237,7 @@ impl Batch<'_> {
     /// Number and time of the last letter to this reader; zeros if there is none.
     fn last_out(&self, reader: &NodeId) -> RedbResult<(u64, u64)> {
         let (first, last) = (with_key(reader, 0), with_key(reader, u64::MAX));
-        let mut rows = self.tables.out_with.range::<&[u8]>(&first[..]..=&last[..])?;
+        let mut rows = self.tables.out_with.range(&first[..]..=&last[..])?;
         let Some(row) = rows.next_back() else { return Ok((0, 0)) };
         let (key, value) = row?;
         Ok((number(key.value(), 32, OUT_WITH)?, number(value.value(), 0, OUT_WITH)?))

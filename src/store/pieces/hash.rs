@@ -118,7 +118,8 @@ impl Reader<'_> {
         let mut read = Vec::from_iter(pieces.iter().map(|_| Ok(())));
         for offset in (0..longest).step_by(READ_BYTES) {
             let mut parts: Vec<&[u8]> = Vec::with_capacity(pieces.len());
-            for (at, buffer) in buffer.chunks_exact_mut(READ_BYTES).take(pieces.len()).enumerate() {
+            let (buffers, _) = buffer.as_chunks_mut::<READ_BYTES>();
+            for (at, buffer) in buffers.iter_mut().take(pieces.len()).enumerate() {
                 let rest = usize::try_from(lengths[at].saturating_sub(offset));
                 let part = &mut buffer[..rest.expect("32 bits fit").min(READ_BYTES)];
                 if read[at].is_ok() {

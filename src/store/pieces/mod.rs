@@ -277,7 +277,7 @@ impl PieceStore {
 
     /// Returns the complete files, and the unfinished downloads that nobody has stopped. Ends [`PieceStore::halt`].
     pub fn recall(&self) -> Result<(Vec<Known>, Vec<UnfinishedDownload>), DbError> {
-        let _ = self.0.epoch.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |epoch| {
+        let _ = self.0.epoch.try_update(Ordering::Relaxed, Ordering::Relaxed, |epoch| {
             (epoch % 2 == 1).then_some(epoch + 1)
         });
         let items: Vec<(FileId, Arc<Item>)> =

@@ -251,7 +251,7 @@ pub(super) fn drop_first_name(part: &Path, target: &Path) -> io::Result<bool> {
 }
 
 pub(super) fn parent(path: &Path) -> &Path {
-    path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("/"))
+    path.parent().filter(|p| !p.is_empty()).unwrap_or(Path::new("/"))
 }
 
 #[cfg(test)]

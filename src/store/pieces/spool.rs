@@ -20,7 +20,7 @@ use crate::folders::IncompleteDatabase;
 use crate::random_secret;
 
 /// How long a received copy stays, because the command may still be sending it to other devices.
-const RECEIVED_STAYS: Duration = Duration::from_secs(3_600);
+const RECEIVED_STAYS: Duration = Duration::from_hours(1);
 /// How long a pipe may be silent.
 const UNSHARED_STAYS: Duration = Duration::from_secs(86_400);
 

@@ -228,7 +228,7 @@ impl Walk<'_> {
                 return true;
             }
         };
-        let path = at.strip_prefix(&self.place.root).unwrap_or(&at);
+        let path = at.trim_prefix(&self.place.root);
         self.held_back.add(path.display().to_string(), why);
         true
     }
@@ -264,7 +264,7 @@ impl Walk<'_> {
     }
 
     fn leave_out(&mut self, path: &Path, why: &str) {
-        let path = path.strip_prefix(&self.place.root).unwrap_or(path);
+        let path = path.trim_prefix(&self.place.root);
         self.left_out.add(path.display().to_string(), why);
     }
 }

@@ -45,7 +45,7 @@ impl Released {
         ] {
             fs::write(root.join(path), text).unwrap();
         }
-        let root = postcard::to_stdvec(&path_bytes(&root)).unwrap();
+        let root = postcard::to_vec(&path_bytes(&root)).unwrap();
         let rows = RELEASED
             .replace("ID", &id)
             .replace("ROOT", &HEXLOWER.encode(&root))

@@ -23,8 +23,8 @@ use serde_json::{Value, json};
 fn check<T: Debug + PartialEq + Serialize + DeserializeOwned>(released: &str, fields: Value) {
     let value: T = serde_json::from_value(fields).unwrap();
     let bytes = notation::parse(released);
-    assert_eq!(notation::format(&postcard::to_stdvec(&value).unwrap()), notation::format(&bytes));
-    assert_eq!(postcard::take_from_bytes(&bytes), Ok((value, &[][..])));
+    assert_eq!(notation::format(&postcard::to_vec(&value).unwrap()), notation::format(&bytes));
+    assert_eq!(postcard::from_bytes_exact(&bytes), Ok(value));
 }
 
 /// Checks that these variants have the numbers 0, 1, 2 and so on.

@@ -3,7 +3,6 @@
 
 pub mod frames;
 
-use std::convert::Infallible;
 use std::io;
 use std::pin::pin;
 use std::time::Duration;
@@ -82,7 +81,7 @@ async fn send_frames(mut payload: web::Payload, sender: PipeSender) {
     }
 }
 
-fn receive_frames(receiver: PipeReceiver) -> impl Stream<Item = Result<Bytes, Infallible>> {
+fn receive_frames(receiver: PipeReceiver) -> impl Stream<Item = Result<Bytes, !>> {
     stream::unfold(Some((receiver, false)), async |state| {
         let (mut receiver, established) = state?;
         if !established && let Err(why) = receiver.established().await {

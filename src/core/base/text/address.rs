@@ -173,7 +173,7 @@ fn without_scheme(text: &str) -> Result<&str, AddressError> {
         Some((before, rest)) if scheme(before) => rest,
         _ => text,
     };
-    let rest = rest.strip_suffix('/').unwrap_or(rest);
+    let rest = rest.trim_suffix('/');
     if rest.contains(['/', '?', '#']) { Err(AddressError::Page) } else { Ok(rest) }
 }
 
@@ -194,7 +194,7 @@ fn check_host(host: &str) -> Result<(), AddressError> {
     };
     // A final full stop marks a fully qualified name. A name of digits and dots is a mistyped IP address.
     let good = host.len() <= HOST_BYTES_MAX
-        && host.strip_suffix('.').unwrap_or(host).split('.').all(label)
+        && host.trim_suffix('.').split('.').all(label)
         && host.bytes().any(|b| b.is_ascii_alphabetic());
     if good { Ok(()) } else { Err(AddressError::NotAHost(host.into())) }
 }

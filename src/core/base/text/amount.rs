@@ -82,7 +82,7 @@ pub fn bytes(text: &str) -> Result<u64, AmountError> {
 /// because 0 usually means no limit.
 pub fn bytes_per_second(text: &str) -> Result<u64, AmountError> {
     let text = word(text);
-    let text = text.strip_suffix("/s").unwrap_or(&text);
+    let text = text.trim_suffix("/s");
     let rate = sum(text, &[&SIZES[..], &BITS].concat(), RATE_UNITS)?;
     let mut units = text.split(|c: char| !c.is_alphabetic()).filter(|unit| !unit.is_empty());
     match units.find(|unit| !names_bits_or_bytes(unit)) {

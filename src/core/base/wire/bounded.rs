@@ -124,8 +124,7 @@ impl<const MAX: usize> Text<MAX> {
 
     /// The beginning of `text`, as much as fits.
     pub fn first_of(text: &str) -> Self {
-        let end = (0..=MAX.min(text.len())).rev().find(|end| text.is_char_boundary(*end));
-        Text(text[..end.unwrap_or(0)].into())
+        Text(text[..text.floor_char_boundary(MAX)].into())
     }
 }
 
@@ -158,11 +157,11 @@ mod tests {
     #[test]
     fn what_fits_survives_a_round_trip_and_what_does_not_is_refused() {
         let list: List<u16, 3> = List::new(vec![1, 2, 300]).expect("3 fit");
-        let bytes = postcard::to_stdvec(&list).expect("encodes");
+        let bytes = postcard::to_vec(&list).expect("encodes");
         assert_eq!(postcard::from_bytes::<List<u16, 3>>(&bytes), Ok(list));
         assert!(postcard::from_bytes::<List<u16, 2>>(&bytes).is_err());
 
-        let text = postcard::to_stdvec("hello").expect("encodes");
+        let text = postcard::to_vec("hello").expect("encodes");
         assert_eq!(&*postcard::from_bytes::<Text<5>>(&text).expect("fits"), "hello");
         assert!(postcard::from_bytes::<Text<4>>(&text).is_err());
         assert_eq!(&*postcard::from_bytes::<Blob<5>>(&text).expect("fits"), b"hello");

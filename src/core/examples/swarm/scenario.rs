@@ -27,7 +27,7 @@ pub const KNOWN: [(&str, &str); 12] = [
 pub const NODES: (usize, usize) = (2, 50_000);
 const PHASES_MAX: usize = 64;
 /// Maximum duration of a phase.
-const SPAN_MAX: Duration = Duration::from_secs(24 * 3600);
+const SPAN_MAX: Duration = Duration::from_hours(24);
 /// Maximum number of shouts in a phase.
 const SHOUTS_MAX: usize = 10_000;
 

@@ -447,7 +447,7 @@ mod tests {
         let paths = Vec::from_iter((0..ITEMS_MAX).map(|n| format!("{n:0250}")));
         let query = ListQuery { limit: u16::MAX, ..query("", "") };
         let page = page(&query, paths.iter().map(|path| (path.as_str(), 255)));
-        assert!(page.more && postcard::to_stdvec(&page).unwrap().len() <= PAGE_BYTES);
+        assert!(page.more && postcard::to_vec(&page).unwrap().len() <= PAGE_BYTES);
     }
 
     proptest! {

@@ -393,7 +393,7 @@ mod tests {
         let mut files = RuleFiles::default();
         files.set_root_texts(text, &[]);
         let mut files: RuleFiles =
-            postcard::from_bytes(&postcard::to_stdvec(&files).unwrap()).unwrap();
+            postcard::from_bytes(&postcard::to_vec(&files).unwrap()).unwrap();
         assert_eq!(files.observe(RULES_FILE, Some(text), None, 0), Err(BadRules::Ambiguous(1)));
         assert!(ignores(&files, "Schlüssel"));
         assert_eq!(files.observe(RULES_FILE, Some("Schlüssel".as_bytes()), None, 0), Ok(true));

@@ -31,7 +31,7 @@ pub fn backed_up_at(path: &str) -> Option<String> {
     let name = path.rfind('/').map_or(0, |slash| slash + 1);
     let (directory, name) = path.split_at(name);
     let original = ["~", ".bak", ".orig"].iter().find_map(|ending| name.strip_suffix(ending));
-    let original = original.or_else(|| name.strip_prefix('#')?.strip_suffix('#'));
+    let original = original.or_else(|| name.strip_circumfix('#', '#'));
     original.filter(|name| !name.is_empty()).map(|name| format!("{directory}{name}"))
 }
 

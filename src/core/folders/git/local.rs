@@ -14,7 +14,7 @@ fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
 }
 
 fn split_mark(text: &[u8]) -> (Vec<u8>, &[u8]) {
-    let rest = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text);
+    let rest = text.trim_prefix(BYTE_ORDER_MARK);
     (text[..text.len() - rest.len()].to_vec(), rest)
 }
 

@@ -67,7 +67,7 @@ impl LogCopy {
         self.with(|packs| {
             let mut bytes = 0;
             let page = numbers.map_while(|number| {
-                let (dated, length) = record(packs, Some(number).filter(|_| bytes < PAGE_BYTES)?)?;
+                let (dated, length) = record(packs, (bytes < PAGE_BYTES).then_some(number)?)?;
                 bytes += length;
                 Some(dated)
             });

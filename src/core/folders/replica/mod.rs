@@ -54,13 +54,10 @@ pub const FORMAT: u8 = 1;
 
 /// The postcard encoding of a value.
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("plain data always encodes")
+    postcard::to_vec(value).expect("plain data always encodes")
 }
 
 /// The value that exactly these bytes encode.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
-    match postcard::take_from_bytes(bytes) {
-        Ok((value, [])) => Some(value),
-        _ => None,
-    }
+    postcard::from_bytes_exact(bytes).ok()
 }

@@ -86,7 +86,7 @@ fn a_bundle_has_one_folder_and_fits_into_a_frame() {
         let part = ContentPart { part: Part::Slices(0, Slices([1 << 63; 2])), ..piece(&path, 128) };
         (0..=PARTS_MAX).for_each(|_| requests.add(START, PEER, part.clone(), Bundled, &mut out));
         let Some(Effect::Ask { frame, .. }) = out.pop() else { panic!("no request") };
-        assert!(postcard::to_stdvec(&frame).unwrap().len() <= PAYLOAD_BYTES_MAX);
+        assert!(postcard::to_vec(&frame).unwrap().len() <= PAYLOAD_BYTES_MAX);
     }
     let (mut requests, mut out) = (Requests::new(0), Vec::new());
     for folder in [FOLDER, FolderId([1; 16])] {

@@ -30,7 +30,7 @@ const SEEN_MAX: usize = 2 * HELD_MAX;
 const COPIED_BYTES_MAX: usize = 32 * 1024;
 /// The wait for the answer to an offer. It doubles with each offer, up to [`AGAIN_MAX`].
 const AGAIN: Duration = Duration::from_secs(1);
-const AGAIN_MAX: Duration = Duration::from_secs(30 * 60);
+const AGAIN_MAX: Duration = Duration::from_mins(30);
 
 type Token = [u8; 16];
 

@@ -27,7 +27,7 @@ use crate::seal::{ContentKind, LetterContent, OpenedLetter, TTL_S_MAX};
 const ACQUAINTANCES_MAX: usize = 65_536;
 /// How many tokens of fetched letters are remembered.
 const ANSWERED_MAX: usize = 4096;
-const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+const DAY: Duration = Duration::from_hours(24);
 
 pub(super) struct Inbox {
     /// Incomplete letters: only some of their fragments have come.
@@ -124,13 +124,13 @@ impl Inbox {
         match inner.kind {
             ContentKind::Receipt => {
                 mailboxes.release(copy);
-                match postcard::take_from_bytes(&inner.body) {
-                    Ok((receipt, [])) => return Some((sender, inner.id, receipt)),
+                match postcard::from_bytes_exact(&inner.body) {
+                    Ok(receipt) => return Some((sender, inner.id, receipt)),
                     _ => cx.counters.dropped_malformed += 1,
                 }
             }
-            ContentKind::Withdrawal => match postcard::take_from_bytes(&inner.body) {
-                Ok((letters, [])) => {
+            ContentKind::Withdrawal => match postcard::from_bytes_exact(&inner.body) {
+                Ok(letters) => {
                     self.withdraw(cx, mailboxes, (sender, inner.id), letters, copy);
                 }
                 _ => {

@@ -29,21 +29,21 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// How long to wait before a node that has answered is asked again.
 const ASK_AGAIN: Duration = Duration::from_secs(60);
 /// A mailbox that is away for this long is replaced, if another node can take its place.
-const AWAY_MAX: Duration = Duration::from_secs(60 * 60);
+const AWAY_MAX: Duration = Duration::from_hours(1);
 /// How often linked mailboxes are asked for letters, even if they announce none.
 const FETCH_EVERY: Duration = Duration::from_secs(60);
 /// Replaces [`FETCH_EVERY`] on a low-power link.
-const LOW_POWER_FETCH_EVERY: Duration = Duration::from_secs(30 * 60);
+const LOW_POWER_FETCH_EVERY: Duration = Duration::from_mins(30);
 /// How often this node requests a link to a mailbox that it is not linked with. Requests are rare, because in a partial
 /// mesh a mailbox cannot have links with many readers. A mailbox that has a letter for us requests a link itself.
-const VISIT_EVERY: Duration = Duration::from_secs(60 * 60);
+const VISIT_EVERY: Duration = Duration::from_hours(1);
 /// A fetch that is not complete after this time is repeated.
 const FETCH_WITHIN: Duration = Duration::from_secs(10);
 /// Up to this many letters are left in mailboxes for later; further letters are deleted there. Each fetch lists the
 /// letters that were left, so that the mailbox does not send them again. The limit keeps this list short.
 const LEFT_MAX: usize = TOKENS_MAX / 2;
 /// How long a letter is left in a mailbox before it is fetched again.
-const LEFT_FOR: Duration = Duration::from_secs(60 * 60);
+const LEFT_FOR: Duration = Duration::from_hours(1);
 
 /// The copy of a letter, or of a fragment of one, in a mailbox.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -27,7 +27,7 @@ const GATHERED_FOR: Duration = Duration::from_secs(1);
 /// The wait when no path leads to the node.
 const AGAIN_NO_WAY: Duration = Duration::from_secs(30);
 /// The wait after a notice that was left at a mailbox.
-const AGAIN_AT_MAILBOX: Duration = Duration::from_secs(24 * 60 * 60);
+const AGAIN_AT_MAILBOX: Duration = Duration::from_hours(24);
 
 /// The body of a withdrawal: the ids of letters that their sender has deleted.
 pub(super) type WithdrawnLetters = List<LetterId, LETTERS_MAX>;
@@ -157,12 +157,12 @@ impl NodeNotices {
         let named = letters.iter().copied();
         let (kind, body) = match subject {
             Subject::Withdrawn => {
-                let body = postcard::to_stdvec(&WithdrawnLetters::first_of(named));
+                let body = postcard::to_vec(&WithdrawnLetters::first_of(named));
                 (ContentKind::Withdrawal, body)
             }
             Subject::Shown => {
                 let body = Receipt::first_of(named.map(|id| (id, ReceiptStatus::Shown)));
-                (ContentKind::Receipt, postcard::to_stdvec(&body))
+                (ContentKind::Receipt, postcard::to_vec(&body))
             }
         };
         let id = LetterId(cx.token());

@@ -13,7 +13,7 @@ use crate::keys::{KeyRing, MAILBOXES_MAX, StoredKeys};
 use crate::rows::MailChange;
 
 /// Keys are checked at least this often, because clocks may be set.
-const CHECK_EVERY: Duration = Duration::from_secs(3600);
+const CHECK_EVERY: Duration = Duration::from_hours(1);
 /// How long to wait before keys are saved again after the disk has failed.
 const SAVE_AGAIN: Duration = Duration::from_secs(10);
 

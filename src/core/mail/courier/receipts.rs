@@ -98,7 +98,7 @@ fn send_receipt(
     receipt: &Receipt,
     resent: bool,
 ) -> Option<SentTo> {
-    let body = postcard::to_stdvec(receipt).ok()?;
+    let body = postcard::to_vec(receipt).ok()?;
     let notice = ControlMessage { kind: ContentKind::Receipt, id: LetterId(cx.token()), body };
     let sent = send_notice(cx, network, reader, notice, resent)?;
     cx.counters.receipts_sent += 1;

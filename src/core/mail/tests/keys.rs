@@ -121,7 +121,7 @@ fn each_key_lives_its_time_and_opens_for_its_time_after() {
     assert!(opens(&ring, first.long, NOW + 34 * DAY - 1));
     live(&mut ring, NOW + 34 * DAY - 1, NOW + 34 * DAY);
     assert!(!opens(&ring, first.long, NOW + 34 * DAY));
-    let size = postcard::to_stdvec(&ring.stored()).expect("encodes").len();
+    let size = postcard::to_vec(&ring.stored()).expect("encodes").len();
     assert!(size < 1_000, "{size}: what is over is dropped");
 }
 
@@ -155,7 +155,7 @@ fn a_restart_keeps_the_prekeys_and_makes_a_new_onion_key() {
     let mut ring = ring();
     live(&mut ring, NOW, NOW + 5 * HOUR);
     let before = published(&ring);
-    let bytes = postcard::to_stdvec(&ring.stored()).expect("encodes");
+    let bytes = postcard::to_vec(&ring.stored()).expect("encodes");
     let shows = |part: &[u8]| bytes.windows(part.len()).any(|w| w == part);
     assert!(shows(&ring.secret_of(before.short.id, NOW + 5 * HOUR).expect("there")));
     let stored: StoredKeys = postcard::from_bytes(&bytes).expect("our own");
@@ -187,7 +187,7 @@ fn a_node_that_comes_back_after_weeks_reads_what_waits_for_it() {
 
 /// All prekeys of the ring that open letters at `now`.
 fn open_ids(ring: &KeyRing, now: u64) -> Vec<u32> {
-    let stored = postcard::to_stdvec(&ring.stored()).expect("encodes");
+    let stored = postcard::to_vec(&ring.stored()).expect("encodes");
     let id = |window: &[u8]| {
         let secret: [u8; 32] = window.try_into().expect("32 bytes");
         let hash = Sha256::digest(PublicKey::from(&StaticSecret::from(secret)));
@@ -341,7 +341,7 @@ proptest! {
             ring.clock_was_set(now.cast_signed());
             let _ = (ring.next_rotation_ms(), ring.forgotten_ms());
             ring.clock_was_set(now.cast_signed().saturating_neg());
-            let bytes = postcard::to_stdvec(&ring.stored()).expect("encodes");
+            let bytes = postcard::to_vec(&ring.stored()).expect("encodes");
             let stored = postcard::from_bytes::<StoredKeys>(&bytes).expect("bounded");
             prop_assert_eq!(published(&KeyRing::restore(stored, *now, &seed(5))).long, keys.long);
         }

@@ -1,5 +1,3 @@
-use std::convert::Infallible;
-
 use hpke::aead::ChaCha20Poly1305;
 use hpke::kdf::HkdfSha256;
 use hpke::kem::X25519HkdfSha256;
@@ -156,7 +154,7 @@ fn a_letter_cannot_be_passed_on_as_if_it_had_been_written_to_another() {
 fn signed_plain(version: u8, kind: u8, extra: &[u8], by: &Signer) -> Vec<u8> {
     let plain =
         (kind, LetterId([3; 16]), by.key(), 1_780_000_000_000_u64, 60_u32, "body".to_owned());
-    let mut text = postcard::to_extend(&plain, vec![version]).expect("encodes");
+    let mut text = postcard::serialize_with_flavor(&plain, vec![version]).expect("encodes");
     text.extend_from_slice(extra);
     encrypt(&READER, &prekey(1), &[6; 32], |enc| {
         let sig = by.sign(&signed(&text, &READER, enc));
@@ -213,14 +211,14 @@ fn two_letters_of_one_text_share_only_the_key_id() {
 struct Fixed(Vec<u8>);
 
 impl TryRng for Fixed {
-    type Error = Infallible;
-    fn try_next_u32(&mut self) -> Result<u32, Infallible> {
+    type Error = !;
+    fn try_next_u32(&mut self) -> Result<u32, !> {
         unreachable!("only bytes are asked for")
     }
-    fn try_next_u64(&mut self) -> Result<u64, Infallible> {
+    fn try_next_u64(&mut self) -> Result<u64, !> {
         unreachable!("only bytes are asked for")
     }
-    fn try_fill_bytes(&mut self, to: &mut [u8]) -> Result<(), Infallible> {
+    fn try_fill_bytes(&mut self, to: &mut [u8]) -> Result<(), !> {
         to.copy_from_slice(&self.0);
         Ok(())
     }

@@ -59,7 +59,7 @@ fn formats_keep_their_bytes() {
     let digest = released.summary().digest();
     let mut lines =
         vec![line.to_string(), token.id(), owner().code(), format!("{list}.{digest:x}")];
-    lines.push(HEXLOWER.encode(&postcard::to_stdvec(&saved).unwrap()));
+    lines.push(HEXLOWER.encode(&postcard::to_vec(&saved).unwrap()));
     lines.extend(frames.map(|frame| HEXLOWER.encode(&framed(&frame))));
     insta::assert_snapshot!(lines.join("\n"));
 }

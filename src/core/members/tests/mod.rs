@@ -63,7 +63,7 @@ fn add(n: usize) -> Command {
 
 /// The bytes of a frame on a link, which it must fit. A golden test of kith-core pins this header.
 fn framed(frame: &super::frame::MemberFrame) -> Vec<u8> {
-    let payload = postcard::to_stdvec(frame).unwrap();
+    let payload = postcard::to_vec(frame).unwrap();
     assert!(payload.len() <= kith_base::wire::PAYLOAD_BYTES_MAX, "it does not fit");
     [&(1 + payload.len() as u32).to_be_bytes()[..], &[14], &payload].concat()
 }

@@ -142,10 +142,9 @@ fn the_largest_charter_fits_a_frame_and_a_larger_statement_is_not_read() {
         owner().list(),
         vec![sign(&admit(1, "a", 0, None), &key(0)), full.clone(), full],
     ) {
-        assert_eq!(postcard::take_from_bytes(&framed(&frame)[5..]), Ok((frame, &[][..])));
+        assert_eq!(postcard::from_bytes_exact(&framed(&frame)[5..]), Ok(frame));
     }
-    let oversized =
-        postcard::to_stdvec(&([0_u8; 32], vec![0_u8; 63 * 1024], vec![0_u8; 64])).unwrap();
+    let oversized = postcard::to_vec(&([0_u8; 32], vec![0_u8; 63 * 1024], vec![0_u8; 64])).unwrap();
     assert!(postcard::from_bytes::<Signed>(&oversized).is_err());
 }
 

@@ -121,7 +121,7 @@ impl World {
 
     pub fn finish_write(&mut self, n: usize) {
         if let Some(saved) = self.hosts[n].writing.take() {
-            let stored = postcard::from_bytes(&postcard::to_stdvec(&saved).unwrap()).unwrap();
+            let stored = postcard::from_bytes(&postcard::to_vec(&saved).unwrap()).unwrap();
             self.hosts[n].disk = SavedMembers { absences: saved.absences, ..stored };
             self.tell(n, Event::Saved(Ok(())));
         }
@@ -173,8 +173,8 @@ impl World {
             && of_a.list == of_b.list
         {
             // An end that does not permit the other keeps its summary to itself.
-            let of_a = Some(of_a).filter(|_| self.permits(a, b));
-            let told = Some(of_b.clone()).filter(|_| self.permits(b, a));
+            let of_a = self.permits(a, b).then_some(of_a);
+            let told = self.permits(b, a).then(|| of_b.clone());
             let differ = of_a.is_none() || of_a != told;
             for (from, to, theirs) in [(a, b, &told), (b, a, &of_a)].into_iter().filter(|_| differ)
             {

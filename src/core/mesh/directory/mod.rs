@@ -65,7 +65,7 @@ impl Device {
     }
 
     fn signed(&self) -> Option<SignedCard> {
-        let body = Blob::new(postcard::to_stdvec(&self.own_card()).ok()?).ok()?;
+        let body = Blob::new(postcard::to_vec(&self.own_card()).ok()?).ok()?;
         Some(SignedCard { key: self.card.key, body, sig: Blob::new(self.sig?.to_vec()).ok()? })
     }
 

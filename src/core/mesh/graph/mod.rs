@@ -31,7 +31,7 @@ pub const GRACE: Duration = Duration::from_millis(100);
 /// How long a lost link makes a reachable node suspect.
 pub const SUSPECT: Duration = Duration::from_secs(10);
 /// How long a goodbye is remembered at most.
-pub const TOMBSTONE: Duration = Duration::from_secs(3600);
+pub const TOMBSTONE: Duration = Duration::from_hours(1);
 
 /// The settings in `[network.graph]`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]

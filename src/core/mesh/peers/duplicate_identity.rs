@@ -10,7 +10,7 @@ use crate::Time;
 /// signs for a shorter time only.
 const SURE_AFTER: Duration = Duration::from_secs(8);
 /// Time without a sign of another daemon after which the alarm is cleared.
-const OVER_AFTER: Duration = Duration::from_secs(7 * 60);
+const OVER_AFTER: Duration = Duration::from_mins(7);
 
 /// What is known of another daemon with our key.
 #[derive(Debug, Default)]

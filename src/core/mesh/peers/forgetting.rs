@@ -12,7 +12,7 @@ use crate::{NodeId, Time};
 
 /// With a `forget_after` of this length or more, nodes are taken for machines that are often off.
 /// They are forgotten only when another node claims their name.
-const LONG_LIVED: Duration = Duration::from_secs(24 * 3600);
+const LONG_LIVED: Duration = Duration::from_hours(24);
 
 impl Peers {
     /// Without a secret, a stranger could take a free name.

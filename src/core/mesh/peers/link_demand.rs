@@ -11,7 +11,7 @@ const NEEDED_FOR: Duration = Duration::from_secs(10);
 /// How long a direct dial may take before ways over other nodes are looked for.
 const HEAD_START: Duration = Duration::from_millis(150);
 /// A link that a service asked for is kept for this long, even if there are enough other links.
-const USED_FOR: Duration = Duration::from_secs(10 * 60);
+const USED_FOR: Duration = Duration::from_mins(10);
 /// Minimum time between two requests that ask the same node to dial us.
 const REQUEST_EVERY: Duration = Duration::from_secs(3);
 /// Minimum time between two dials to a node that asks to be dialled.

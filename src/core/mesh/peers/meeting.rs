@@ -27,7 +27,7 @@ const ATTEMPTS_MAX: u32 = 4;
 /// Wait before the second attempt; doubles with each further one.
 const AGAIN_AFTER: Duration = Duration::from_secs(2);
 /// Wait before new attempts after two nodes could not meet.
-const REST: Duration = Duration::from_secs(10 * 60);
+const REST: Duration = Duration::from_mins(10);
 /// How long the other end may take to agree.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// The first and the last port that a node may dial from to meet a peer. Programs do not usually listen on these ports.

@@ -12,7 +12,7 @@ const NODES_MAX: usize = 64;
 /// Maximum number of refused nodes of other networks that are shown.
 const FOREIGN_MAX: usize = 4;
 /// How long a refusal is shown after the last attempt.
-const SHOWN_FOR: Duration = Duration::from_secs(15 * 60);
+const SHOWN_FOR: Duration = Duration::from_mins(15);
 /// Minimum time between two lines in the log about nodes of other networks.
 const FOREIGN_LOGGED_EVERY: Duration = Duration::from_secs(60);
 

@@ -25,13 +25,13 @@ const CROWDED: Duration = Duration::from_secs(1);
 /// it waited less, the seeds of a large network that starts all at once would do nothing but turn nodes away.
 const FULL: Duration = Duration::from_secs(30);
 /// Minimum wait before a dial to a seed whose address is on the card of a live node.
-const BELIEVED: Duration = Duration::from_secs(30 * 60);
+const BELIEVED: Duration = Duration::from_mins(30);
 /// Number of seeds dialled at once, unless the mesh is configured to be full.
 const AT_ONCE: usize = 2;
 /// Maximum number of seeds that all names together lead to.
 const NAMED_MAX: usize = 4096;
 /// Wait before an address that led to this node itself is dialled again. Another machine may have the address by then.
-pub(super) const OWN_ADDRESS: Duration = Duration::from_secs(10 * 60);
+pub(super) const OWN_ADDRESS: Duration = Duration::from_mins(10);
 
 /// All seeds, and the names that lead to some of them.
 #[derive(Debug)]

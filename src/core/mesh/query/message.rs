@@ -126,7 +126,7 @@ impl QueryAnswer {
 impl QueryFrame {
     /// Signs a message for the last node of the path.
     pub fn sign(path: QueryPath, message: &QueryMessage, crypto: &dyn Crypto) -> QueryFrame {
-        let body = postcard::to_stdvec(message).expect("a message of bounded fields encodes");
+        let body = postcard::to_vec(message).expect("a message of bounded fields encodes");
         let sig = crypto.sign(&signed_bytes(&path, &body));
         QueryFrame {
             path,
@@ -138,7 +138,7 @@ impl QueryFrame {
 
     /// The message, if it is well formed and the first node of the path has signed it for the last.
     pub fn open(&self, crypto: &dyn Crypto) -> Option<QueryMessage> {
-        let Ok((message, [])) = postcard::take_from_bytes(&self.body) else { return None };
+        let Ok(message) = postcard::from_bytes_exact(&self.body) else { return None };
         let is_authentic = self.path.first() == Some(&NodeId::of_key(&self.key))
             && crypto.verify(&self.key, &signed_bytes(&self.path, &self.body), &self.sig);
         is_authentic.then_some(message)

@@ -40,7 +40,7 @@ const LATE_WAIT: Duration = Duration::from_secs(1);
 const REQUEST_WAIT: Duration = Duration::from_millis(400);
 /// Older shouts do not count as missed. A series that has ended is remembered for twice as long.
 const REPORT_MS: i64 = 24 * 3600 * 1000;
-const SWEEP_EVERY: Duration = Duration::from_secs(3600);
+const SWEEP_EVERY: Duration = Duration::from_hours(1);
 /// Maximum number of series. The one with the oldest shout makes room.
 const SERIES_MAX: usize = 8192;
 /// Maximum size of the shouts that wait behind gaps.

@@ -310,15 +310,15 @@ fn the_largest_card_fits_and_nothing_longer_is_read() {
     assert_eq!(card.clone().into_signed(), **record.signed());
     assert!(SignedCard::of(&links(1, 1, &[2])).is_none(), "no card");
 
-    let bytes = postcard::to_stdvec(&card).expect("encodes");
+    let bytes = postcard::to_vec(&card).expect("encodes");
     assert!(postcard::from_bytes::<SignedCard>(&bytes).is_ok());
     // The same card, with a body that is one byte too long.
     let mut long = card.key.to_vec();
     long.extend(
-        postcard::to_stdvec(&Blob::<4096>::new(vec![0; CARD_BYTES_MAX + 1]).expect("fits"))
+        postcard::to_vec(&Blob::<4096>::new(vec![0; CARD_BYTES_MAX + 1]).expect("fits"))
             .expect("encodes"),
     );
-    long.extend(postcard::to_stdvec(&card.sig).expect("encodes"));
+    long.extend(postcard::to_vec(&card.sig).expect("encodes"));
     assert!(postcard::from_bytes::<SignedCard>(&long).is_err());
 }
 

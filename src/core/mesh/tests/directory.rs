@@ -396,12 +396,12 @@ fn the_messages_keep_their_bytes() {
     let versions = List::first_of([(NodeId([7; 32]), Ver { epoch: 2, seq: 3 })]);
     let have = Gossip::Directory(DirectoryMessage::Have { number: 5, versions });
     let expected = [&[11, 0, 5, 1][..], &[7; 32], &[2, 3]].concat();
-    assert_eq!(postcard::to_stdvec(&have).unwrap(), expected);
+    assert_eq!(postcard::to_vec(&have).unwrap(), expected);
     let (body, sig) = (Blob::new(vec![8]).unwrap(), Blob::new(vec![9]).unwrap());
     let cards = List::first_of([SignedCard { key: [6; 32], body, sig }]);
     let newer = Gossip::Directory(DirectoryMessage::Newer { number: 5, compared: 4, cards });
     let expected = [&[11, 1, 5, 4, 1][..], &[6; 32], &[1, 8, 1, 9]].concat();
-    assert_eq!(postcard::to_stdvec(&newer).unwrap(), expected);
+    assert_eq!(postcard::to_vec(&newer).unwrap(), expected);
 }
 
 proptest! {
@@ -409,7 +409,7 @@ proptest! {
 
     #[test]
     fn an_altered_card_changes_nothing(at in any::<prop::sample::Index>(), bits in 1..=u8::MAX) {
-        let mut bytes = postcard::to_stdvec(&signed(plain_card(1, LATER), 1)).unwrap();
+        let mut bytes = postcard::to_vec(&signed(plain_card(1, LATER), 1)).unwrap();
         *at.get_mut(&mut bytes) ^= bits;
         if let Ok(card) = postcard::from_bytes(&bytes) {
             prop_assert!(!is_believed(card));

@@ -174,7 +174,7 @@ impl Net {
                         Gossip::Route(_) => ("routes", 1),
                         Gossip::Shouts(_) => ("repairs", 1),
                     };
-                    let bytes = postcard::to_stdvec(&gossip).expect("encodes").len();
+                    let bytes = postcard::to_vec(&gossip).expect("encodes").len();
                     self.bytes += bytes;
                     self.largest = self.largest.max(bytes);
                     *self.sent.entry(kind).or_default() += items;
@@ -641,7 +641,7 @@ proptest! {
             }
             for effect in out.drain(..) {
                 if let Effect::Send { gossip, .. } = effect {
-                    prop_assert!(postcard::to_stdvec(&gossip).expect("encodes").len() < 60_000);
+                    prop_assert!(postcard::to_vec(&gossip).expect("encodes").len() < 60_000);
                 }
             }
         }

@@ -308,12 +308,12 @@ proptest! {
             true => RoutedMessage::Answer { number: 2, path: path(&nodes), arrived },
             false => probe(to, &nodes),
         };
-        let before = postcard::to_stdvec(&routed).expect("encodes").len();
+        let before = postcard::to_vec(&routed).expect("encodes").len();
         let out = net.hostile(at, from, routed);
         prop_assert!(sent(&out) <= 1);
         for effect in &out {
             if let Effect::Send { gossip: Gossip::Route(routed), .. } = effect {
-                let after = postcard::to_stdvec(routed).expect("encodes").len();
+                let after = postcard::to_vec(routed).expect("encodes").len();
                 prop_assert!(after <= before + 38, "an answer is a hop longer, at most");
             }
         }

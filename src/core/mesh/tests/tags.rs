@@ -73,7 +73,7 @@ proptest! {
     #[test]
     fn a_filter_is_refused_or_survives_the_wire(text in "[a-f=,é ]{0,8}") {
         if let Ok(filter) = TagFilter::try_from(text) {
-            let bytes = postcard::to_stdvec(&filter).unwrap();
+            let bytes = postcard::to_vec(&filter).unwrap();
             prop_assert_eq!(postcard::from_bytes(&bytes), Ok(filter));
         }
     }

@@ -47,7 +47,7 @@ const PATIENCE: u32 = 4;
 const LINKING_PER_NODE: Duration = Duration::from_millis(8);
 const LINKING_LATE: Duration = Duration::from_secs(2);
 /// Time after which even unchanged records are signed again, so that no node forgets them.
-const REFRESH: Duration = Duration::from_secs(15 * 60);
+const REFRESH: Duration = Duration::from_mins(15);
 /// That time is at least this long for each live node, because every node receives the records of all others.
 const REFRESH_PER_NODE: Duration = Duration::from_secs(90);
 

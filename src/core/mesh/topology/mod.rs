@@ -239,7 +239,7 @@ impl Topology {
     }
 
     fn next_ping(&self) -> Option<Time> {
-        Some(self.pinger.next_at()).filter(|_| !self.announcer.is_low_power())
+        (!self.announcer.is_low_power()).then(|| self.pinger.next_at())
     }
 
     fn send_all(&self, gossip: impl Fn() -> Gossip, out: &mut Vec<Effect>) {

@@ -334,7 +334,7 @@ fn the_frames_keep_their_bytes() {
     ] {
         let frame =
             PieceFrame::Offers(List::first_of([FileOffer { message, file: FILE, obstacle }]));
-        assert_eq!(postcard::to_stdvec(&frame).unwrap(), bytes(8, tail));
+        assert_eq!(postcard::to_vec(&frame).unwrap(), bytes(8, tail));
     }
     let outcomes = [
         DeliveryOutcome::Received,
@@ -344,14 +344,11 @@ fn the_frames_keep_their_bytes() {
     ];
     for (outcome, number) in outcomes.into_iter().zip(0..) {
         let receipts = List::first_of([FileReceipt { message, file: FILE, outcome }]);
-        assert_eq!(
-            postcard::to_stdvec(&PieceFrame::Receipts(receipts)).unwrap(),
-            bytes(9, &[number])
-        );
+        assert_eq!(postcard::to_vec(&PieceFrame::Receipts(receipts)).unwrap(), bytes(9, &[number]));
     }
     for (hold, tail) in [(None, &[0][..]), (Some(HoldingState::Held), &[1, 1])] {
         let frame = PieceFrame::Holds(List::first_of([FileHold { message, file: FILE, hold }]));
-        assert_eq!(postcard::to_stdvec(&frame).unwrap(), bytes(10, tail));
+        assert_eq!(postcard::to_vec(&frame).unwrap(), bytes(10, tail));
     }
 }
 

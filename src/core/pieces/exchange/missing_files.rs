@@ -11,7 +11,7 @@ use crate::FileId;
 
 /// The time until the first check. It doubles after each failed check, up to [`LAST`].
 const FIRST: Duration = Duration::from_secs(10);
-const LAST: Duration = Duration::from_secs(5 * 60);
+const LAST: Duration = Duration::from_mins(5);
 /// Minimum time between two checks of a file, even if many peers ask for it.
 const ASKED: Duration = Duration::from_secs(2);
 

@@ -72,7 +72,7 @@ fn words<S: Simd, V: SimdInt<S, Element = u32>, const N: usize>(
     blocks: [&[u8; BLOCK]; N],
 ) -> [V; 16] {
     let mut words = [V::splat(simd, 0); 16];
-    for (part, words) in words.chunks_exact_mut(N).enumerate() {
+    for (part, words) in words.as_chunks_mut::<N>().0.iter_mut().enumerate() {
         let mut rows: [V; N] = array::from_fn(|lane| {
             let bytes = blocks[lane][part * N * 4..][..N * 4].as_chunks().0;
             let row: [u32; N] = array::from_fn(|word| u32::from_be_bytes(bytes[word]));

@@ -23,7 +23,7 @@ const FILE: Kind = Kind::File { content: CONTENT, executable: true };
 
 /// A version from pairs of author and counter.
 fn version(counters: &[(u64, u64)]) -> Version {
-    from_postcard(&postcard::to_stdvec(counters).unwrap())
+    from_postcard(&postcard::to_vec(counters).unwrap())
 }
 
 fn entry(kind: Kind) -> Entry {

@@ -299,7 +299,7 @@ fn a_frame_of_the_member_list_is_its_length_its_kind_and_its_payload() {
 
     let welcome = MemberFrame::Welcome { secret: Text::first_of("hush") };
     for frame in [MemberFrame::Done, MemberFrame::Rejected(Rejection::Member), welcome] {
-        let payload = postcard::to_stdvec(&frame).unwrap();
+        let payload = postcard::to_vec(&frame).unwrap();
         let bytes = [&[0, 0, 0, 1 + payload.len() as u8, 14], &payload[..]].concat();
         let frame = Frame::Members(frame);
         assert_eq!(encode(&frame).unwrap(), bytes);

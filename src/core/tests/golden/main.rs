@@ -100,7 +100,7 @@ fn check_postcard<T>(group: &str, cases: &[(&str, T)])
 where
     T: Debug + PartialEq + Serialize + DeserializeOwned,
 {
-    check(group, cases, |value| postcard::to_stdvec(value).unwrap(), from_postcard);
+    check(group, cases, |value| postcard::to_vec(value).unwrap(), from_postcard);
 }
 
 fn from_postcard<T: DeserializeOwned>(bytes: &[u8]) -> T {

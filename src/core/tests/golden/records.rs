@@ -61,7 +61,7 @@ fn signed_records_keep_their_bytes() {
     check(
         "record",
         &bodies(&signer),
-        |body| postcard::to_stdvec(Record::sign(body.clone(), &signer).signed()).unwrap(),
+        |body| postcard::to_vec(Record::sign(body.clone(), &signer).signed()).unwrap(),
         |bytes| from_postcard::<Arc<SignedRecord>>(bytes).open(&signer).unwrap().body().clone(),
     );
 }

@@ -193,7 +193,7 @@ fn delete(file: &File) -> io::Result<()> {
             set_read_only(file, false)?;
             // SAFETY: The structure belongs to the class.
             let deleted = unsafe {
-                set_info(file, FileDispositionInfo, &FILE_DISPOSITION_INFO { DeleteFile: true })
+                set_info(file, FileDispositionInfo, &FILE_DISPOSITION_INFO { DeleteFile: 1 })
             };
             if deleted.is_err() {
                 set_read_only(file, was_read_only)?;

@@ -92,7 +92,7 @@ fn is_disk_image(file: &File, bytes: u64) -> io::Result<bool> {
 }
 
 fn set_sparse(file: &File, sparse: bool) -> io::Result<()> {
-    let input = FILE_SET_SPARSE_BUFFER { SetSparse: sparse };
+    let input = FILE_SET_SPARSE_BUFFER { SetSparse: sparse.into() };
     // SAFETY: The input has the type and size that the control code expects, and the handle is synchronous.
     succeeded(unsafe {
         DeviceIoControl(

@@ -43,7 +43,7 @@ impl Replaced {
 
 /// The path that a link to rules leads to. It must be in the link's directory, or below it.
 pub(in crate::folders) fn link_to_rules(target: &[u8]) -> Option<String> {
-    let target = portable_path(target.strip_prefix(b"./").unwrap_or(target)).ok()?;
+    let target = portable_path(target.trim_prefix(b"./")).ok()?;
     (check_path(&target).is_ok() && target != RULES_FILE && !Filter::default().is_private(&target))
         .then_some(target)
 }

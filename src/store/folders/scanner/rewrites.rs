@@ -20,7 +20,7 @@ use super::super::hash;
 use crate::paths;
 
 /// A file that stays open for longer is a log that its program has begun anew.
-const REWRITE_MAX: Duration = Duration::from_secs(3_600);
+const REWRITE_MAX: Duration = Duration::from_hours(1);
 /// Hashing a smaller file is cheaper than a look at all processes.
 const HASHED_FIRST_BELOW: u64 = 1 << 20;
 

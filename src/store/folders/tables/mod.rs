@@ -15,7 +15,7 @@ use kith_folders::state::FolderState;
 use kith_folders::{FolderId, FolderKey};
 use kith_mesh::NodeId;
 use parking_lot::Mutex;
-use redb::{Database, ReadableDatabase, TableDefinition, TableError};
+use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition, TableError};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -351,7 +351,7 @@ impl Tables {
                 Err(TableError::TableDoesNotExist(_)) => return Ok(()),
                 opened => opened?,
             };
-            for row in table.range::<&[u8]>(from.max(prefix)..)? {
+            for row in table.range(from.max(prefix)..)? {
                 let (key, value) = row?;
                 if !key.value().starts_with(prefix) || visit(key.value(), value.value()).is_break()
                 {

@@ -271,7 +271,7 @@ impl Tables {
                 Err(TableError::TableDoesNotExist(_)) => return Ok(()),
                 opened => opened?,
             };
-            for row in rows.range::<&[u8]>(&id.0[..]..)? {
+            for row in rows.range(&id.0[..]..)? {
                 let (key, _) = row?;
                 if !key.value().starts_with(&id.0) {
                     break;

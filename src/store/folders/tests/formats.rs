@@ -1,7 +1,7 @@
 //! Stored state of released versions. A failure means that a change breaks compatibility: fix the code, not the bytes.
 
 use kith_folders::index::Stamp;
-use redb::{Database, ReadableDatabase, TableDefinition};
+use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
 
 use super::*;
 

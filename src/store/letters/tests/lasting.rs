@@ -2,7 +2,7 @@
 
 use kith_mail::rows::ChangeOutcome::{Done, Duplicate};
 use kith_mail::rows::KeptToken;
-use redb::ReadableDatabase;
+use redb::{ReadableDatabase, ReadableTable};
 
 use super::super::tables::{IN_WITH, OUT_WITH, in_with_key, with_key};
 use super::*;

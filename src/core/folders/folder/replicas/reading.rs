@@ -23,7 +23,7 @@ use crate::replica::status::{Incident, ReplicaTrouble};
 /// How often a log is read without a cause. A linked replica reports new records by itself.
 const POLL_EVERY: Duration = Duration::from_secs(300);
 /// The same in low-power mode.
-const LOW_POWER_POLL_EVERY: Duration = Duration::from_secs(6 * 3_600);
+const LOW_POWER_POLL_EVERY: Duration = Duration::from_hours(6);
 const ANSWERED_WITHIN_MS: u64 = 600_000;
 
 /// What a record says about its writer's index.

@@ -36,7 +36,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(300);
 /// How long a letter waits before its next try if there was no relay or no room.
 const SOON: Duration = Duration::from_secs(1);
 /// After this time a letter is sent to a mailbox again, in case the mailbox has lost it.
-const DEPOSIT_AGAIN: Duration = Duration::from_secs(24 * 60 * 60);
+const DEPOSIT_AGAIN: Duration = Duration::from_hours(24);
 
 pub(super) struct Outbox {
     letters: LetterQueue,
@@ -259,7 +259,7 @@ impl Outbox {
             let end = flight.mailbox.as_ref().map_or(reader, |(mailbox, _)| *mailbox);
             for path in &flight.paths {
                 network.paths.record_timeout(cx.now, path);
-                let relays = path.strip_suffix(&[end]).unwrap_or(path);
+                let relays = path.trim_suffix(&[end]);
                 network.paths.blame_links(cx.now, &network.members, relays, [cx.me, end]);
             }
             let pause = pause_after(entry.attempt);

@@ -69,7 +69,7 @@ pub fn policy() -> Policy {
         letters: LetterPolicy {
             hops: 3,
             fallback: Fallback::Always,
-            ttl: Duration::from_secs(7 * 24 * 3600),
+            ttl: Duration::from_hours(7 * 24),
             body_bytes_max: 64 * 1024,
             outbox_max: 100_000,
             mailboxes: 3,

@@ -70,7 +70,7 @@ fn packet(nonce: [u8; 8], route: &[(NodeId, [u8; 32])], load: &Load) -> Result<V
         bytes.extend(id.0);
         bytes.extend(key);
     }
-    Ok(postcard::to_extend(load, bytes).expect("encodes"))
+    Ok(postcard::serialize_with_flavor(load, bytes).expect("encodes"))
 }
 
 fn hops(route: &[OnionHop]) -> Vec<(NodeId, [u8; 32])> {
@@ -85,7 +85,7 @@ fn nonce(seed: &[u8; 32], n: u64) -> [u8; 8] {
 
 impl Toy {
     fn open(&self, peel: &PeelJob, tag: Option<ReplayTag>, sealed: &[u8]) -> PeelResult {
-        let Ok((letter, [])) = postcard::take_from_bytes::<Letter>(sealed) else {
+        let Ok(letter) = postcard::from_bytes_exact::<Letter>(sealed) else {
             return PeelResult::Bad(PeelFailure::Malformed);
         };
         if letter.reader != self.me || peel.keys.secret_of(letter.to, peel.now_ms).is_none() {
@@ -118,7 +118,7 @@ impl Toy {
                 return Err("it does not fit a packet".to_owned());
             }
             let letter = Letter { reader, to, sender, kind, sequence, id, created_ms, ttl_s, body };
-            Ok(postcard::to_stdvec(&letter).expect("encodes"))
+            Ok(postcard::to_vec(&letter).expect("encodes"))
         };
         let Some((shards, seed)) = split else {
             let kind = match kind {
@@ -165,7 +165,7 @@ impl Sealer for Toy {
                             _ => None,
                         })));
                         let block = Block { route: hops(route), mark: *mark, nonce };
-                        postcard::to_stdvec(&block).expect("encodes")
+                        postcard::to_vec(&block).expect("encodes")
                     });
                     let (token, expires_ms) = (*token, *expires_ms);
                     (Load::Store { reader, token, expires_ms, block, sealed }, reply)
@@ -196,12 +196,12 @@ impl Sealer for Toy {
             return PeelResult::Forward { tag, next, packet: bytes };
         }
         let load = &bytes[HEAD + HOP * usize::from(bytes[9])..];
-        match postcard::take_from_bytes(load) {
-            Ok((Load::Letter(sealed), [])) => self.open(&peel, Some(tag), &sealed),
-            Ok((Load::Store { reader, token, expires_ms, block, sealed }, [])) => {
+        match postcard::from_bytes_exact(load) {
+            Ok(Load::Letter(sealed)) => self.open(&peel, Some(tag), &sealed),
+            Ok(Load::Store { reader, token, expires_ms, block, sealed }) => {
                 PeelResult::Store { tag, reader, token, expires_ms, block, sealed }
             }
-            Ok((Load::Reply { mark, sealed }, [])) => PeelResult::Reply { tag, mark, sealed },
+            Ok(Load::Reply { mark, sealed }) => PeelResult::Reply { tag, mark, sealed },
             _ => PeelResult::Bad(PeelFailure::Malformed),
         }
     }

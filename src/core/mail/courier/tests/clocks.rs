@@ -186,8 +186,8 @@ fn people_are_told_whose_clock_is_wrong() {
     w.nodes[1].skew_ms = -20 * MINUTE_MS;
     w.start_all();
     w.run_for(secs(5));
-    for n in 0..2 {
-        let said = w.nodes[n].clock_wrong.clone().expect("they disagree");
+    for node in &w.nodes[..2] {
+        let said = node.clock_wrong.clone().expect("they disagree");
         assert!(said.contains("are 20 min apart"), "{said}");
     }
     w.set_clock(1, 0);

@@ -19,7 +19,7 @@ fn a_receipt_keeps_its_bytes() {
     ]);
     let released =
         [&[3][..], &[0x1a; 16], &[0], &[0x1b; 16], &[1], &[0x1c; 16], &[2, 2, 0x05, 0x80]].concat();
-    assert_eq!(postcard::to_stdvec(&receipt).unwrap(), released);
+    assert_eq!(postcard::to_vec(&receipt).unwrap(), released);
     assert_eq!(postcard::from_bytes(&released), Ok(receipt));
 }
 
@@ -27,7 +27,7 @@ fn a_receipt_keeps_its_bytes() {
 fn a_withdrawal_keeps_its_bytes() {
     let letters = WithdrawnLetters::first_of([LetterId([0x1a; 16]), LetterId([0x1b; 16])]);
     let released = [&[2][..], &[0x1a; 16], &[0x1b; 16]].concat();
-    assert_eq!(postcard::to_stdvec(&letters).unwrap(), released);
+    assert_eq!(postcard::to_vec(&letters).unwrap(), released);
     assert_eq!(postcard::from_bytes(&released), Ok(letters));
 }
 
@@ -35,7 +35,7 @@ fn a_withdrawal_keeps_its_bytes() {
 fn a_sequence_keeps_its_bytes() {
     let sequence = Sequence { order: 300, after: Some(IdPrefix([0x1a; 4])) };
     let released = [0xac, 0x02, 1, 0x1a, 0x1a, 0x1a, 0x1a];
-    assert_eq!(postcard::to_stdvec(&sequence).unwrap(), released);
+    assert_eq!(postcard::to_vec(&sequence).unwrap(), released);
     assert_eq!(postcard::from_bytes(&released), Ok(sequence));
 }
 
@@ -57,7 +57,7 @@ fn the_frames_between_mailboxes_keep_their_bytes() {
         ),
     ] {
         let released = [vec![number], fields].concat();
-        assert_eq!(postcard::to_stdvec(&frame).unwrap(), released);
+        assert_eq!(postcard::to_vec(&frame).unwrap(), released);
         assert_eq!(postcard::from_bytes(&released), Ok(frame));
     }
 }

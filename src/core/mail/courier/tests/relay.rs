@@ -251,9 +251,9 @@ fn nothing_spins_where_nothing_happens() {
     w.letter(0, 1, b"hello");
     w.run_for(secs(24 * 3600));
     w.quiet().expect("nothing is left over");
-    for n in 0..5 {
+    for (n, node) in w.nodes[..5].iter().enumerate() {
         // A node wakes every minute for mailboxes, every ten minutes for the disk, and every hour for its keys.
-        let wakes = w.nodes[n].wakes;
+        let wakes = node.wakes;
         assert!(wakes < 24 * 60 * 2, "n{n}: {wakes} wakes in a day");
     }
     assert!(w.core(0).next_wake() > Some(Time(0)));

@@ -191,9 +191,9 @@ fn a_silent_relay_rests_twice_as_long_each_time_and_is_cleared_by_a_receipt() {
 fn relays_of_different_owners_are_preferred_and_loopback_is_nobodys() {
     let net = |n: usize, host: u8| std::net::SocketAddr::from(([10, 0, n as u8, host], 8100));
     let members = members(8, |w| {
-        for n in 2..8 {
+        for (n, node) in w.nodes[..8].iter_mut().enumerate().skip(2) {
             // Two relays in each of three subnets.
-            w.nodes[n].addr = net(n / 2, n as u8);
+            node.addr = net(n / 2, n as u8);
         }
     });
     let nets = |path: &[NodeId]| {

@@ -31,7 +31,7 @@ const FRESH: Duration = Duration::from_millis(HOLDING_MS / 12);
 const RELINKED: Duration = Duration::from_secs(30);
 /// Time until a link to a keeper is requested again. It doubles each time, up to [`UNLINKED_MAX`].
 const UNLINKED: Duration = Duration::from_secs(30);
-const UNLINKED_MAX: Duration = Duration::from_secs(30 * 60);
+const UNLINKED_MAX: Duration = Duration::from_mins(30);
 /// Maximum number of links to keepers that are requested in one turn.
 const NEEDS_MAX: usize = 8;
 

@@ -281,13 +281,13 @@ fn flash_crowd(seed: u64, liars: usize, churn: bool) -> World {
     let mut rng = SeededRng::new(seed);
     let known = whole(1, 48);
     world.share(0, known.clone());
-    for n in 1..=peers {
-        world.nodes[n].rate = match n % 10 {
+    for (n, node) in world.nodes[..=peers].iter_mut().enumerate().skip(1) {
+        node.rate = match n % 10 {
             0 => (2 * MIB, 2 * MIB),
             1..4 => (20 * MIB, 20 * MIB),
             _ => (50 * MIB, 50 * MIB),
         };
-        world.nodes[n].liar = (1..=liars).contains(&n);
+        node.liar = (1..=liars).contains(&n);
     }
     world.start();
     for n in 1..=peers {

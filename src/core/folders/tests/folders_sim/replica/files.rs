@@ -17,7 +17,7 @@ fn start_of_piece(mut hash: [u8; 32], length: usize) -> Vec<u8> {
 
 impl LocalFiles for Store {
     fn read(&self, file: &FileState, part: Part) -> Option<Vec<u8>> {
-        let content = Some(file.content).filter(|_| self.can_read(file))?;
+        let content = self.can_read(file).then_some(file.content)?;
         let hash_of = |piece: u32| {
             let mut hash = content.hash;
             hash[PIECE_BYTE] = piece as u8;

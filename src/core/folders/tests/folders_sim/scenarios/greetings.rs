@@ -12,7 +12,7 @@ fn a_peer_without_the_ticket_never_sees_the_folder_id() {
         world.write(0, "new");
         world.run_for(700 * SECOND);
         for frame in world.machines[stranger].recorded.iter().flatten() {
-            let bytes = postcard::to_stdvec(frame).unwrap();
+            let bytes = postcard::to_vec(frame).unwrap();
             assert!(!bytes.windows(16).any(|part| part == KEY.id().0), "{frame:?}");
         }
     });

@@ -72,7 +72,7 @@ impl Db {
         match write {
             Write::State(state) => {
                 // A part of the evidence holds only while the daemon runs.
-                let bytes = postcard::to_stdvec(&state.copies).unwrap();
+                let bytes = postcard::to_vec(&state.copies).unwrap();
                 self.state =
                     FolderState { copies: postcard::from_bytes(&bytes).unwrap(), ..*state };
             }
