@@ -291,7 +291,8 @@ fn neither_the_api_nor_the_state_directory_nor_a_peer_can_supply_a_hook() {
     fs::create_dir_all(path(&bob, "config/network")).unwrap();
     fs::write(path(&bob, CONFIG), &hook).unwrap();
     fs::write(path(&bob, "config/other"), "synced").unwrap();
-    bob.tell(&["folder", "wait", "config"]);
+    // Alice refuses the profile, so it stays only on bob.
+    bob.tell(&["folder", "wait", "config", "--allow-only-here"]);
     assert_eq!(read(&alice, "config/other"), "synced");
     alice.tell(&["reload"]);
     assert_eq!(alice.json("hooks")["hooks"], json!([]));
