@@ -89,7 +89,9 @@ fn system_a_full_disk_delays_the_erasing_and_loses_nothing() {
     let (dir, text) = (disk.0.path(), b"a text that is nowhere else");
     let store = opened(dir, LIMITS);
     store.commit(&[MailChange::Receive(InLetter { body: text.to_vec(), ..came(1, 1) })]).unwrap();
-    store.commit(&[receive(2, 1)]).unwrap();
+    store
+        .commit(&[MailChange::Receive(InLetter { body: vec![2; 500_000], ..came(2, 1) })])
+        .unwrap();
     let ballast = dir.join("ballast");
     let mut file = fs::File::create(&ballast).unwrap();
     // The disk is filled until there is room for a deletion, but not for a copy of the file.
