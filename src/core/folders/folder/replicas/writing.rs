@@ -336,21 +336,25 @@ impl Replica {
         self.start(folder, Purpose::Append, Task::Append(draft), turn);
     }
 
-    /// Whether members without a link can learn only from the log that this node has their changes.
+    /// Whether the log needs a record of this node, even if that has no changes.
     pub(super) fn owes_confirmation(&self, folder: &FolderView) -> bool {
+        let last = self.log.confirmations.get(folder.me);
+        // What was left to upload may have been dropped since. A recovery would report it as missing.
+        let has_promised_more =
+            || last.is_some_and(|last| !last.is_finished()) && self.comparison.is_done();
+        // Members without a link can learn only from the log that this node has their changes.
+        let is_awaited = || {
+            folder.wants.len() == 0
+                && self.comparison.incoming() == 0
+                && folder.known().any(|id| {
+                    !folder.members.contains_key(&id)
+                        && folder.has_joined(&id)
+                        && !folder.is_excluded(&id)
+                })
+        };
         folder.writes()
-            && folder.wants.len() == 0
-            && self.comparison.incoming() == 0
             && self.comparison.behind.is_empty()
-            && folder.known().any(|id| {
-                !folder.members.contains_key(&id)
-                    && folder.has_joined(&id)
-                    && !folder.is_excluded(&id)
-            })
-            && self
-                .log
-                .confirmations
-                .get(folder.me)
-                .is_none_or(|last| last.digest != folder.index.digest())
+            && (has_promised_more() || is_awaited())
+            && last.is_none_or(|last| last.digest != folder.index.digest())
     }
 }

@@ -75,7 +75,9 @@ impl World {
     pub fn check_replicas_settled(&mut self, members: &[usize]) {
         for r in 0..self.replicas.len() {
             let recovered = self.recover(r);
+            let is_finished = self.replicas[r].recovery(Moment::Latest).unwrap().is_finished;
             let replica = &self.replicas[r];
+            assert!(replica.is_tampered || is_finished, "replica {r} seems to lack an upload");
             assert!(
                 replica.is_tampered || replica.summary().damaged_ms == 0,
                 "replica {r} has lost data"

@@ -465,6 +465,13 @@ fn a_recovery_knows_that_the_first_upload_has_not_finished() {
     }
     let recovery = world.replicas[0].recovery(Moment::Latest).unwrap();
     assert_eq!((recovery.paths().count(), recovery.was_ever_finished), (1, false));
+
+    // The rest is never uploaded, and so is no longer missing.
+    world.crash(NAS, 0);
+    world.write_rules(NAS, "large\n.kithignore\n");
+    world.boot(NAS);
+    world.wait();
+    assert!(world.replicas[0].recovery(Moment::Latest).unwrap().is_finished);
 }
 
 #[test]
