@@ -32,6 +32,7 @@ def fill(folder: Path) -> None:
         os.fsdecode(b"latin-\xe9/\xff\xfe"): b"not UTF-8",
         "lit\uf061/sl\uf02f/lit\uf0ff/aux.txt/dot.": b"names that are escaped, or only look so",
         "aux.a:b?": b"not portable",
+        "two\nlines\r/\u202eflag \U0001f3f4\U000e0067\x7f/smb\uf00d/lit\ufdda": b"names that could mislead",
         "deleted": b"only in the history",
     }
     for name, content in files.items():
@@ -41,6 +42,8 @@ def fill(folder: Path) -> None:
     (folder / "link").symlink_to("large")
     (folder / "old/link").symlink_to("../missing")
     (folder / "link to an escaped name").symlink_to("aux.a:b?")
+    (folder / "link that is not UTF-8").symlink_to(os.fsdecode(b"latin-\xe9/\xff\xfe"))
+    (folder / "link that looks escaped").symlink_to("latin-\uf0e9\n")
 
 
 def change(folder: Path) -> None:

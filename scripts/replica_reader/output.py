@@ -5,7 +5,7 @@ from pathlib import Path
 
 from encoding import Invalid
 from history import noting
-from names import local_name
+from names import local_name, local_target
 from objects import Objects
 from records import Change, Kind
 
@@ -39,7 +39,5 @@ def write_tree(target: Path, state: list[Change], objects: Objects, problems: li
                 path = path.with_name(f"{path.name}.recovered")
             if change.kind is Kind.FILE:
                 write_file(path, change, objects)
-            elif "\0" in change.target:
-                raise Invalid("the link's target is not valid")
             else:
-                path.symlink_to(change.target)
+                path.symlink_to(local_target(change.target))

@@ -135,7 +135,8 @@ impl Dir {
         Ok(self.list_at_most(1)?.is_empty())
     }
 
-    fn list_at_most(&self, most: usize) -> io::Result<Vec<Vec<u8>>> {
+    /// Some of the names, without reading a large directory to its end.
+    pub fn list_at_most(&self, most: usize) -> io::Result<Vec<Vec<u8>>> {
         let _call = self.faults.begin(Op::List)?;
         sys::list(&self.handle, most)
     }

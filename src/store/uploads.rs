@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use kith_os::space::Space;
 use kith_os::sync::sync_dir_of;
 use kith_os::{File, Meta, Open, canonical, name, path_bytes, path_from, rename};
-use kith_pieces::names::{BadFileName, numbered, portable, real};
+use kith_pieces::names::{BadFileName, check_sent, numbered, portable, real};
 use parking_lot::{Mutex, MutexGuard};
 
 /// Maximum number of uploads at once.
@@ -117,7 +117,9 @@ impl Uploads {
     pub fn begin(&self, name: &str, bytes: u64, now: Instant) -> Result<UploadId, UploadError> {
         let dir = self.dir.as_ref().ok_or(UploadError::NoPlace)?;
         // The file must have a name with which it can be shared.
-        let name = real(&portable(name.as_bytes())?).into_owned();
+        let shared = portable(name.as_bytes())?;
+        check_sent(&shared)?;
+        let name = real(&shared);
         name::check(&name)?;
         let name = path_from(&name).into_owned();
         fs::create_dir_all(&self.hidden).map_err(|source| disk(&self.hidden, source))?;

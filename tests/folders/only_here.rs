@@ -2,7 +2,7 @@
 
 use crate::common::wait_until;
 use crate::folders::browsing::on_demand;
-use crate::folders::machine::{Machine, running, share, sharing, stopped, sync};
+use crate::folders::machine::{Machine, mentions, running, share, sharing, stopped, sync};
 
 #[track_caller]
 fn assert_only_here(machine: &Machine, what: &str) {
@@ -59,16 +59,16 @@ fn ignored_files_and_pipes_need_no_copy() {
 #[ignore = "full: slow"]
 fn no_copy_is_complete_while_a_name_cannot_be_synced() {
     let [desk, nas] = sharing(["desk", "nas"]);
-    for path in ["two\nlines", &format!("{}file", "deep/".repeat(40))] {
-        desk.write(path, "text");
-        assert_only_here(&desk, "cannot be shared");
-        assert_eq!(desk.status()["members"][0]["copy"]["state"], "unknown");
-        nas.until("only the desk counts", |status| status["safety"]["copies"] == 1);
-        std::fs::rename(desk.path(path), desk.path("plain")).unwrap();
-        desk.sh("rm -rf notes/deep");
-        assert_is_safe(&desk);
-        desk.until("both are complete", |status| status["safety"]["copies"] == 2);
-    }
+    let path = format!("{}file", "d/".repeat(300));
+    desk.write(&path, "text");
+    assert_only_here(&desk, "only on this device");
+    assert!(mentions(&desk.status()["left_out"], "cannot be shared"));
+    assert_eq!(desk.status()["members"][0]["copy"]["state"], "unknown");
+    nas.until("only the desk counts", |status| status["safety"]["copies"] == 1);
+    std::fs::rename(desk.path(&path), desk.path("plain")).unwrap();
+    desk.sh("rm -rf notes/d");
+    assert_is_safe(&desk);
+    desk.until("both are complete", |status| status["safety"]["copies"] == 2);
 }
 
 #[test]

@@ -4,6 +4,7 @@ mod bad_input;
 mod files;
 mod git;
 mod keys;
+mod names;
 mod recovery;
 mod secrecy;
 mod storage;

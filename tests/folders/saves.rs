@@ -187,14 +187,17 @@ fn system_a_file_that_is_empty_after_a_reboot_is_held_although_kith_has_not_seen
 #[ignore = "full: slow"]
 fn an_edit_stays_and_is_reported_if_its_path_is_too_long_for_a_conflict_copy() {
     let [desk, mut lap] = sharing(["desk", "lap"]);
-    let path = format!("{}note.txt", format!("{}/", "d".repeat(200)).repeat(5));
+    // With the folder in front, the path is too long for the system.
+    let path = format!("{}note.txt", format!("{}/", "d".repeat(203)).repeat(20));
+    let write = |text| format!("cd notes; mkdir -p $(dirname {path}); printf '{text}' >{path}");
     lap.stop();
-    lap.write(&path, "the earlier edit");
+    lap.sh(&write("the earlier edit"));
     desk.sh("sleep 0.1");
-    desk.write(&path, "the later edit");
+    desk.sh(&write("the later edit"));
     lap.start();
     lap.until("it says so", |status| mentions(status, "would be too long"));
-    fs::rename(lap.path(&path), lap.path("note.txt")).expect("renamed");
-    desk.until_has("note.txt", "the earlier edit");
-    lap.until_has(&path, "the later edit");
+    lap.sh(&format!("cd notes; mv {path} note.txt"));
+    sync(&[&lap, &desk]);
+    assert_eq!(desk.read("note.txt").as_deref(), Some("the earlier edit"));
+    assert_eq!(lap.sh(&format!("cd notes; cat {path}")), "the later edit");
 }

@@ -24,10 +24,11 @@ pub struct Content {
 pub enum Kind {
     /// Nothing, because the file or directory has been deleted.
     Deleted,
-    /// A directory. Only directories that were empty when they were found have an entry.
+    /// A directory. Only those that had nothing to sync when they were found have an entry.
     Directory,
     /// A symbolic link. It is copied and never followed.
     Link {
+        /// In the form of [`kith_pieces::names::portable_target`].
         target: Text<TARGET_BYTES_MAX>,
     },
     File {

@@ -135,7 +135,7 @@ impl Rules {
         if text.contains(&0) || ambiguous.is_some() && bytes.contains(&0) {
             return Err(BadRules::NotText);
         }
-        // No synced name has a control character, so a carriage return can only end a line.
+        // Old Macs end lines with a carriage return. In a name, `?` matches one.
         text.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
         Ok(Rules { text: bytes.into(), patterns: Arc::new(Patterns::parse(&text)), ambiguous })
     }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use kith_base::text::{ITEMS_NAMED, first_few, quantity, size};
 use kith_mesh::access::FolderRole;
-use kith_pieces::names::real_path;
+use kith_pieces::names::{check_sent, real_path};
 
 use super::replica::status::ReplicaTrouble;
 use super::status::{AfterRemoval, FolderRow, HeldDirectory, HoldReason, MassChange, StopReason};
@@ -209,8 +209,10 @@ impl fmt::Display for HeldDirectory {
 
 /// Describes a path that is not synced, with the reason.
 pub fn with_reason((path, why): &(String, String)) -> String {
-    // The user may have to find the file, so it is named as on the disk, unless that is not text.
-    format!("{}: {why}", str::from_utf8(&real_path(path)).unwrap_or(path))
+    // The user may have to find the file, so it is named as on the disk, unless that is not plain text.
+    let real = real_path(path);
+    let plain = str::from_utf8(&real).ok().filter(|_| check_sent(path).is_ok());
+    format!("{}: {why}", plain.unwrap_or(path))
 }
 
 /// Such as `deleted 2 files and wrote 1 file`.

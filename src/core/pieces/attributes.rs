@@ -122,7 +122,7 @@ impl Attributes {
         }
         let paths = directories.iter().map(|(path, _)| path).filter(|path| !path.is_empty());
         for path in paths.chain(links.iter().map(|link| &link.path)) {
-            names::check_path(path)
+            names::check_sent(path)
                 .map_err(|why| BadAttributes::Name { name: names::shortened(path), why })?;
         }
         let length = 1..=TARGET_BYTES_MAX;

@@ -244,6 +244,7 @@ impl Manifest {
         hashes: Vec<[u8; 32]>,
     ) -> Result<Manifest, BadManifest> {
         names::check_name(&name)
+            .and_then(|()| names::check_sent(&name))
             .map_err(|why| BadManifest::Name { name: names::shortened(&name), why })?;
         if entries.len() > ENTRIES_MAX {
             return Err(BadManifest::ManyEntries { count: entries.len() });
@@ -341,7 +342,7 @@ fn check_paths(entries: &[ManifestEntry]) -> Result<(), BadManifest> {
     let mut begins: Vec<&str> = Vec::new();
     let mut before: Option<&str> = None;
     for ManifestEntry { path, .. } in entries {
-        names::check_path(path)
+        names::check_sent(path)
             .map_err(|why| BadManifest::Name { name: names::shortened(path), why })?;
         let before = before.replace(path).filter(|before| *before >= path.as_str());
         if let Some(before) = before {

@@ -1,9 +1,9 @@
-//! The names that a shared file, or a file in a shared directory, may have.
+//! The names of files in manifests, folders and replicas.
 //!
-//! Manifests come from other nodes, and their names become paths on this disk. These are the rules:
+//! These names come from other nodes, and become paths on this disk. These are the rules:
 //!
 //! - Refused, because the path leaves the folder or is not valid: an absolute path, `.`, `..`, an empty part, `\`, NUL;
-//!   more than 255 bytes in a part, 1,024 in a path, or 32 parts.
+//!   more than 765 bytes in a part, 4,096 in a path, or 256 parts.
 //! - Refused, because it misleads readers: control characters, characters that reorder the text around them, and
 //!   invisible characters. The two joiners (U+200C, U+200D) and the variation selectors are allowed after another
 //!   character, because Persian, Indian scripts and emoji need them.
@@ -15,18 +15,22 @@
 //!   `makefile`. Some disks treat these as one name. So code that writes files must make sure that no two entries lead
 //!   to the same file: it creates files only where none exists, or compares the files that it opens.
 //!
-//! Every node checks these rules and refuses the whole manifest if one name breaks a rule. Linux
-//! allows many names that break them. [`portable`] writes such a name with stand-ins: the private
-//! character U+F000 + b stands for the byte b, as in Cygwin and SMB clients. [`real`] returns the
-//! name on disk.
+//! Every node checks these rules. Disks allow many names that break them. [`portable`] writes such a
+//! name with stand-ins, one for each byte, so that it is safe to show. [`real`] returns the name on
+//! disk. A folder takes any name in this way. A sent file may come from a stranger, so it must also
+//! pass [`check_sent`].
 
 use std::borrow::Cow;
 
-/// Maximum length of a part of a path, bytes. This is the limit of common file systems.
+/// Maximum length of a name that every common file system takes, bytes.
 pub const NAME_BYTES_MAX: usize = 255;
-pub const PATH_BYTES_MAX: usize = 1_024;
-/// Maximum number of parts of a path.
-pub const DEPTH_MAX: usize = 32;
+/// Maximum length of a part of a path, bytes. A stand-in takes three bytes, and so does a character
+/// on the disks that allow 255 of those.
+const PART_BYTES_MAX: usize = 3 * NAME_BYTES_MAX;
+/// The limit of Linux, which is the highest that programs can rely on.
+pub const PATH_BYTES_MAX: usize = 4_096;
+/// Maximum number of parts of a path. A walk needs an open file and some stack for each.
+pub const DEPTH_MAX: usize = 256;
 /// The end of the name of an unfinished download.
 pub const UNFINISHED: &str = ".part";
 /// Maximum length of an extension in bytes, including its dot.
@@ -58,7 +62,7 @@ pub enum BadFileName {
     /// An invisible character, or a joiner without a character before it.
     #[error("it contains an invisible character (U+{:04X})", u32::from(*.0))]
     Invisible(char),
-    #[error("a component has {0} bytes; the limit is {NAME_BYTES_MAX}")]
+    #[error("a component has {0} bytes; the limit is {PART_BYTES_MAX}")]
     LongPart(usize),
     #[error("it has {0} bytes; the limit is {PATH_BYTES_MAX}")]
     LongPath(usize),
@@ -86,7 +90,7 @@ pub fn check_name(part: &str) -> Result<(), BadFileName> {
     if part == "." || part == ".." {
         return Err(BadFileName::Dots);
     }
-    if part.len() > NAME_BYTES_MAX {
+    if part.len() > PART_BYTES_MAX {
         return Err(BadFileName::LongPart(part.len()));
     }
     let mut chars = part.chars();
@@ -118,24 +122,76 @@ pub fn check_path(path: &str) -> Result<(), BadFileName> {
     path.split('/').try_for_each(check_name)
 }
 
-/// The first of 256 private characters that each stand for a byte.
+/// Checks the path of a file that is sent or shared. Unlike in a folder, its name on disk must not
+/// mislead either.
+///
+/// # Errors
+/// The first reason to refuse it.
+pub fn check_sent(path: &str) -> Result<(), BadFileName> {
+    check_path(path)?;
+    String::from_utf8_lossy(&real_path(path))
+        .chars()
+        .filter(|c| !matches!(c, '/' | '\\' | '\t') && !is_mark(*c))
+        .try_for_each(check_char)
+}
+
+/// The first of 256 private characters that each stand for a byte, as in Cygwin and SMB clients.
 const STAND_INS: u32 = 0xf000;
+/// The first of 32 noncharacters that stand for the control characters other than the tab. Disks
+/// have names such as `Icon\u{f00d}` from SMB clients, and those are stored as they are.
+const CONTROL_STAND_INS: u32 = 0xfdd0;
 
 /// The character that stands for a byte.
 fn stand_in(byte: u8) -> char {
-    char::from_u32(STAND_INS + u32::from(byte)).expect("private characters are characters")
+    let first = if byte < b' ' && byte != b'\t' { CONTROL_STAND_INS } else { STAND_INS };
+    char::from_u32(first + u32::from(byte)).expect("both ranges have only characters")
 }
 
 /// The byte for which a character stands. None if it is no stand-in.
 fn stands_for(c: char) -> Option<u8> {
-    u8::try_from(u32::from(c).checked_sub(STAND_INS)?).ok()
+    let after = |first: u32| u8::try_from(u32::from(c).checked_sub(first)?).ok();
+    after(STAND_INS).or_else(|| after(CONTROL_STAND_INS).filter(|byte| *byte < b' '))
+}
+
+/// Writes stand-ins for bytes that are not UTF-8, for characters that look like stand-ins, and for
+/// those that `is_unfit` selects by their offset and themselves.
+fn with_stand_ins(bytes: &[u8], is_unfit: impl Fn(usize, char) -> bool) -> String {
+    let mut text = String::with_capacity(bytes.len() + 8);
+    for chunk in bytes.utf8_chunks() {
+        for c in chunk.valid().chars() {
+            if stands_for(c).is_some() || is_unfit(text.len(), c) {
+                text.extend(c.encode_utf8(&mut [0; 4]).bytes().map(stand_in));
+            } else {
+                text.push(c);
+            }
+        }
+        text.extend(chunk.invalid().iter().copied().map(stand_in));
+    }
+    text
+}
+
+/// Replaces the stand-ins in a text by their bytes, if `write` makes this very text of the result.
+/// In any other text they are ordinary characters.
+fn without_stand_ins(text: &str, write: impl Fn(&[u8]) -> Option<String>) -> Cow<'_, [u8]> {
+    let unchanged = Cow::Borrowed(text.as_bytes());
+    if !text.contains(|c| stands_for(c).is_some()) {
+        return unchanged;
+    }
+    let mut bytes = Vec::with_capacity(text.len());
+    for c in text.chars() {
+        match stands_for(c) {
+            Some(byte) => bytes.push(byte),
+            None => bytes.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
+        }
+    }
+    if write(&bytes).is_some_and(|again| again == text) { Cow::Owned(bytes) } else { unchanged }
 }
 
 /// The name that a manifest uses for a file that is called `name` on disk: the same name if the rules allow it, else a
 /// name with stand-ins.
 ///
 /// # Errors
-/// The name is not valid, misleads readers, or is too long with stand-ins.
+/// No disk allows the name.
 pub fn portable(name: &[u8]) -> Result<String, BadFileName> {
     if let Ok(text) = std::str::from_utf8(name) {
         match check_name(text) {
@@ -145,19 +201,12 @@ pub fn portable(name: &[u8]) -> Result<String, BadFileName> {
             _ => {}
         }
     }
-    let mut shown = String::with_capacity(name.len() + 8);
-    for chunk in name.utf8_chunks() {
-        for c in chunk.valid().chars() {
-            let stands = matches!(c, '\\' | '\t') || stands_for(c).is_some() || is_mark(c);
-            if stands || shown.is_empty() && is_joiner(c) {
-                shown.extend(c.encode_utf8(&mut [0; 4]).bytes().map(stand_in));
-            } else {
-                check_char(c)?;
-                shown.push(c);
-            }
-        }
-        shown.extend(chunk.invalid().iter().copied().map(stand_in));
-    }
+    let mut shown = with_stand_ins(name, |offset, c| match check_char(c) {
+        Ok(()) => offset == 0 && is_joiner(c),
+        // No disk has these in a name, so the last check refuses them.
+        Err(BadFileName::Slash | BadFileName::Nul) => false,
+        Err(_) => true,
+    });
     if let Some(end @ (b'.' | b' ')) = shown.as_bytes().last().copied() {
         shown.pop();
         shown.push(stand_in(end));
@@ -171,19 +220,20 @@ pub fn portable(name: &[u8]) -> Result<String, BadFileName> {
 
 /// The name on disk for a name in a manifest: one part of a path, never `.`, `..` or empty.
 pub fn real(part: &str) -> Cow<'_, [u8]> {
-    let unchanged = Cow::Borrowed(part.as_bytes());
-    if !part.contains(|c| stands_for(c).is_some()) {
-        return unchanged;
+    without_stand_ins(part, |name| portable(name).ok())
+}
+
+/// The target of a symbolic link as text. Only one that is not UTF-8 needs stand-ins.
+pub fn portable_target(target: &[u8]) -> String {
+    match std::str::from_utf8(target) {
+        Ok(text) if *real_target(text) == *target => text.to_owned(),
+        _ => with_stand_ins(target, |_, _| false),
     }
-    let mut name = Vec::with_capacity(part.len());
-    for c in part.chars() {
-        match stands_for(c) {
-            Some(byte) => name.push(byte),
-            None => name.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
-        }
-    }
-    // Private characters are stand-ins only in names that `portable` wrote. All other names stay as they are.
-    if portable(&name).is_ok_and(|again| again == part) { Cow::Owned(name) } else { unchanged }
+}
+
+/// The reverse of [`portable_target`].
+pub fn real_target(text: &str) -> Cow<'_, [u8]> {
+    without_stand_ins(text, |target| Some(portable_target(target)))
 }
 
 /// Applies [`portable`] to each part of a path.
@@ -199,8 +249,7 @@ pub fn portable_path(path: &[u8]) -> Result<String, BadFileName> {
 
 /// A name, cut off after [`PATH_BYTES_MAX`] bytes if it is longer.
 pub fn shortened(name: &str) -> String {
-    let fits = |(at, c): &(usize, char)| at + c.len_utf8() <= PATH_BYTES_MAX;
-    name.char_indices().take_while(fits).map(|(_, c)| c).collect()
+    name[..name.floor_char_boundary(PATH_BYTES_MAX)].to_owned()
 }
 
 /// Applies [`real`] to each part of a path.
@@ -212,8 +261,8 @@ pub fn real_path(path: &str) -> Cow<'_, [u8]> {
     Cow::Owned(parts.join(&b'/'))
 }
 
-/// Whether this is an invisible character that people copy into names from web pages and chats. [`portable`] writes
-/// these characters with stand-ins and does not refuse them, because they do not mislead by themselves.
+/// Whether this is an invisible character that people copy into names from web pages and chats. A sent file may have
+/// these, because they do not mislead by themselves.
 fn is_mark(c: char) -> bool {
     matches!(
         c,
@@ -299,9 +348,9 @@ mod tests {
     #[test]
     fn each_bad_name_has_its_own_reason() {
         use BadFileName::*;
-        let long = "x".repeat(256);
-        let deep = ["d"; 33].join("/");
-        let path = ["y".repeat(250).as_str(); 5].join("/");
+        let long = "x".repeat(766);
+        let deep = ["d"; 257].join("/");
+        let path = ["y".repeat(250).as_str(); 17].join("/");
         for (path, why) in [
             ("", Empty),
             ("a//b", Empty),
@@ -331,9 +380,9 @@ mod tests {
             ("a\u{e0041}", Invisible('\u{e0041}')),
             ("\u{200d}a", Invisible('\u{200d}')),
             ("a/\u{fe0f}", Invisible('\u{fe0f}')),
-            (&long, LongPart(256)),
-            (&path, LongPath(1_254)),
-            (&deep, TooDeep(33)),
+            (&long, LongPart(766)),
+            (&path, LongPath(4_266)),
+            (&deep, TooDeep(257)),
             ("CON", Device),
             ("con", Device),
             ("a/nul/b", Device),
@@ -356,8 +405,8 @@ mod tests {
 
     #[test]
     fn names_that_people_use_are_accepted() {
-        let long = "x".repeat(255);
-        let deep = ["d"; 32].join("/");
+        let long = "電".repeat(255);
+        let deep = ["d"; 256].join("/");
         for path in [
             "a",
             "a:b",
@@ -405,6 +454,12 @@ mod tests {
             (b"aux.js", "\u{f061}ux.js"),
             (b"con .", "con \u{f02e}"),
             (b"x.part", "x.part"),
+            (b"two\nlines", "two\u{fdda}lines"),
+            (b"Icon\r", "Icon\u{fddd}"),
+            ("Icon\u{f00d}".as_bytes(), "Icon\u{f00d}"),
+            ("Icon\u{f00d}.".as_bytes(), "Icon\u{f0ef}\u{f080}\u{f08d}\u{f02e}"),
+            ("\u{202e}gpj".as_bytes(), "\u{f0e2}\u{f080}\u{f0ae}gpj"),
+            (&[0xe9; 255], &"\u{f0e9}".repeat(255)),
             ("Chat with \u{200e}Ann".as_bytes(), "Chat with \u{f0e2}\u{f080}\u{f08e}Ann"),
             // An SMB client wrote the stand-in for `:` into this name on disk. The manifest has the same name, and not
             // `a:b`.
@@ -420,18 +475,28 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_deceives_or_is_too_long_has_no_such_form() {
+    fn a_name_that_no_disk_allows_has_no_such_form() {
         for (name, why) in [
             (&b""[..], BadFileName::Empty),
             (b"..", BadFileName::Dots),
             (b"a/b", BadFileName::Slash),
             (b"a\0\t", BadFileName::Nul),
-            (b"a\x1b[2J", BadFileName::Control('\x1b')),
-            ("\u{202e}gpj.exe".as_bytes(), BadFileName::Reordering('\u{202e}')),
-            ("a\u{e0041}".as_bytes(), BadFileName::Invisible('\u{e0041}')),
-            (&[0xe9; 86], BadFileName::LongPart(258)),
+            (&[0xe9; 256], BadFileName::LongPart(768)),
         ] {
             assert_eq!(portable(name), Err(why), "{name:?}");
+        }
+    }
+
+    #[test]
+    fn stand_ins_let_no_misleading_name_into_a_sent_file() {
+        for (name, verdict) in [
+            (&b"caf\xe9\t\\."[..], Ok(())),
+            ("Chat with \u{200e}Ann".as_bytes(), Ok(())),
+            (b"a\x1b[2J", Err(BadFileName::Control('\x1b'))),
+            ("\u{202e}gpj.exe".as_bytes(), Err(BadFileName::Reordering('\u{202e}'))),
+            ("a\u{e0041}".as_bytes(), Err(BadFileName::Invisible('\u{e0041}'))),
+        ] {
+            assert_eq!(check_sent(&format!("d/{}", portable(name).unwrap())), verdict, "{name:?}");
         }
     }
 
@@ -443,6 +508,7 @@ mod tests {
             "a\u{f000}",
             "\u{f02e}",
             "a\u{f01b}[2J",
+            "a\u{fdd0}",
             "\u{f061}",
         ] {
             assert_eq!(*real(part), *part.as_bytes(), "{part:?}");
@@ -453,14 +519,23 @@ mod tests {
     fn the_reasons_differ_and_are_safe_to_print() {
         let reasons: std::collections::BTreeSet<String> = ["", "/", "..", "\\", "\0", "\x1b"]
             .iter()
-            .chain(&["\u{202e}", "\u{feff}", &"x".repeat(300), &"x/".repeat(600)])
-            .chain(&["x/".repeat(40).as_str(), "nul", "a."])
+            .chain(&["\u{202e}", "\u{feff}", &"x".repeat(800), &"x/".repeat(2_400)])
+            .chain(&["x/".repeat(300).as_str(), "nul", "a."])
             .map(|path| check_path(path).expect_err(path).to_string())
             .collect();
         assert_eq!(reasons.len(), 13);
         assert!(
             reasons.iter().all(|r| !r.contains(|c: char| c.is_control() || is_bidi_control(c)))
         );
+    }
+
+    fn awkward_bytes() -> impl Strategy<Value = Vec<u8>> {
+        let texts = "[. a\n\u{f0ef}\u{f080}\u{f0ae}\u{f02e}\u{f063}\u{f00a}\u{fdda}\u{200d}\u{202e}\u{e0067}]|con";
+        let parts = prop_oneof![
+            any::<u8>().prop_map(|byte| vec![byte]),
+            texts.prop_map(String::into_bytes)
+        ];
+        proptest::collection::vec(parts, 0..8).prop_map(|parts| parts.concat())
     }
 
     /// Paths made of the parts that attacks use.
@@ -494,14 +569,9 @@ mod tests {
         }
 
         #[test]
-        fn every_name_comes_back_from_its_form(
-            name in proptest::collection::vec(prop_oneof![
-                any::<u8>().prop_map(|b| vec![b]),
-                prop_oneof![Just("."), Just(" "), Just("con"), Just("a"), Just("\u{f0ef}"), Just("\u{f080}"),
-                    Just("\u{f0ae}"), Just("\u{f02e}"), Just("\u{f063}"), Just("\u{200d}")]
-                    .prop_map(|text| text.as_bytes().to_vec()),
-            ], 0..8).prop_map(|parts| parts.concat()),
-        ) {
+        fn every_name_comes_back_from_its_form(name in awkward_bytes()) {
+            let is_name = !matches!(&name[..], b"" | b"." | b"..") && !name.contains(&b'/') && !name.contains(&0);
+            prop_assert_eq!(portable(&name).is_ok(), is_name);
             if let Ok(written) = portable(&name) {
                 prop_assert_eq!(check_name(&written), Ok(()));
                 prop_assert_eq!(&*real(&written), &name[..]);
@@ -509,11 +579,18 @@ mod tests {
         }
 
         #[test]
-        fn an_accepted_name_is_one_harmless_name_on_disk(part in "[.a/ \u{f000}-\u{f0ff}]{0,6}") {
+        fn every_target_comes_back_from_its_form(target in awkward_bytes()) {
+            prop_assert_eq!(real_target(&portable_target(&target)).into_owned(), target);
+        }
+
+        #[test]
+        fn an_accepted_name_is_one_name_on_disk(part in "[.a/ \u{f000}-\u{f0ff}\u{fdd0}-\u{fdef}]{0,6}") {
             if check_name(&part).is_ok() {
                 let name = real(&part);
                 prop_assert!(!name.is_empty() && *name != *b"." && *name != *b"..");
-                prop_assert!(!name.iter().any(|b| matches!(b, 0..=8 | 10..=31 | b'/' | 127)));
+                prop_assert!(!name.contains(&0) && !name.contains(&b'/'));
+                let has_control = name.iter().any(|b| matches!(b, 0..=8 | 10..=31 | 127));
+                prop_assert!(!has_control || check_sent(&part).is_err());
             }
         }
     }

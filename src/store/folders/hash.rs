@@ -8,6 +8,7 @@ use kith_base::wire::bounded::Text;
 use kith_folders::entry::{Content, Kind};
 use kith_folders::layout::{HASH_BYTES, Part};
 use kith_os::{CAPABILITIES, Dir, File, FileType, Meta};
+use kith_pieces::names::portable_target;
 use kith_pieces::sha256::{Hasher, Method};
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
@@ -90,12 +91,9 @@ pub(super) fn kind_of(dir: &Dir, name: &[u8], meta: &Meta) -> io::Result<Option<
     Ok(match meta.kind {
         FileType::Directory => Some(Kind::Directory),
         FileType::Link if !CAPABILITIES.links => None,
-        FileType::Link => {
-            let target = String::from_utf8(dir.read_link(name)?)
-                .ok()
-                .and_then(|target| Text::new(target).ok());
-            target.map(|target| Kind::Link { target })
-        }
+        FileType::Link => Text::new(portable_target(&dir.read_link(name)?))
+            .ok()
+            .map(|target| Kind::Link { target }),
         FileType::File => {
             let content = content(&dir.open_file(name)?, meta.bytes)?.0;
             Some(Kind::File { content, executable: meta.is_executable() })

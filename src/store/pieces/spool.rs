@@ -12,7 +12,7 @@ use kith_os::sync::sync_dir_of;
 use kith_os::{File, Open, name, path_from, private};
 use kith_pieces::FileId;
 use kith_pieces::deliveries::KEPT_MS;
-use kith_pieces::names::{portable, real};
+use kith_pieces::names::{check_sent, portable, real};
 
 use super::PieceStore;
 use super::holding_area::{entries, set_aside, sync_above};
@@ -44,6 +44,7 @@ impl Spool {
         part: &[u8],
     ) -> io::Result<PathBuf> {
         let file_name = portable(file_name.as_bytes()).map_err(io::Error::other)?;
+        check_sent(&file_name).map_err(io::Error::other)?;
         let file_name = real(&file_name);
         name::check(&file_name).map_err(io::Error::other)?;
         let ended = std::path::absolute(self.0.join(number.to_string()))?;

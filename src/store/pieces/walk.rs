@@ -56,6 +56,7 @@ pub(super) fn walk(path: &Path, without: &Without) -> Result<Walked, ShareError>
     let bad_name = |why: String| ShareError::Name { path: path.to_owned(), why };
     let name = path.file_name().ok_or_else(|| bad_name("it has no file name".into()))?;
     let name = paths::shared(name).map_err(|why| bad_name(why.to_string()))?;
+    names::check_sent(&name).map_err(|why| bad_name(why.to_string()))?;
     let place = Place { root: path.to_owned(), directory: meta.is_dir() };
     let mut walk = Walk {
         place: &place,
@@ -195,7 +196,7 @@ impl Walk<'_> {
                 let name = paths::shared(child.file_name());
                 let below = name.and_then(|name| {
                     let below = if root { name } else { format!("{dir}/{name}") };
-                    names::check_path(&below).map(|()| below)
+                    names::check_sent(&below).map(|()| below)
                 });
                 match (below, Meta::of_path(&at)) {
                     (_, Err(error)) if vanished(&error) => {}

@@ -13,7 +13,7 @@ use kith_folders::index::is_within;
 use kith_folders::layout::Part;
 use kith_folders::replica::recovery::{Present, RecoveryTarget, hash_of_pieces};
 use kith_os::{Dir, Faults, File, path_bytes, private};
-use kith_pieces::names::real;
+use kith_pieces::names::{real, real_target};
 use kith_text::typed::composed;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
@@ -150,7 +150,7 @@ impl RecoveredTree {
             Kind::Deleted => return Ok(()),
             Kind::Directory => return self.enter(path),
             Kind::Link { target } => {
-                self.dir().make_link(name, target.as_bytes())?;
+                self.dir().make_link(name, &real_target(target))?;
                 self.dir().set_modified(name, entry.modified_ns)?;
             }
             Kind::File { content, executable } => {
@@ -198,7 +198,7 @@ impl RecoveredTree {
         let name = &real(name);
         self.enter(directory)?;
         let is_right = match (&entry.kind, unless_missing(self.dir().stat(name))?) {
-            (Kind::Link { target }, Some(_)) => self.dir().read_link(name)? == target.as_bytes(),
+            (Kind::Link { target }, Some(_)) => self.dir().read_link(name)? == *real_target(target),
             (Kind::File { content, .. }, Some(meta)) => {
                 let hash = || {
                     Ok::<_, io::Error>(hash_of_pieces(&piece_hashes(

@@ -46,7 +46,8 @@ pub fn with_excluded(exclude: &[u8], paths: &[Vec<u8>]) -> Vec<u8> {
         text.extend([NEXT_IS_LOCAL, b"\n/"].concat());
         for byte in path {
             text.extend(b"\\*?[ ".contains(byte).then_some(b'\\'));
-            text.push(*byte);
+            // A pattern cannot have a line break, and the rest of the name would be synced as a line.
+            text.push(if b"\n\r".contains(byte) { b'?' } else { *byte });
         }
         text.push(b'\n');
     }
@@ -65,12 +66,12 @@ mod tests {
         #[test]
         fn local_lines_ignore_just_their_paths_and_leave_no_trace(
             text in "\u{feff}?(#a\n|\tfilemode = true\n|\r\n){0,4}#?",
-            name in r"[a*?\[\]\\ #!]{1,5}",
+            name in r"[a*?\[\]\\ #!\n\r]{1,5}",
         ) {
             let local = with_excluded(&without_modes(text.as_bytes()), &[name.clone().into()]);
             prop_assert_eq!(shared(&local), text.as_bytes());
             let rules = Rules::parse(&local).unwrap();
-            prop_assert!(rules.ignores(&name, false) && !rules.ignores("b", false));
+            prop_assert!(rules.ignores(&name, false) && !rules.ignores("bbbbbb", false));
         }
     }
 }

@@ -249,8 +249,14 @@ fn what_breaks_a_law_is_refused_with_its_name() {
     assert_eq!(new("f", false, vec![file("f", 0)], 1), hashes(1, 0));
     let bad = |name: &str, why| Err(BadManifest::Name { name: name.into(), why });
     assert_eq!(new("a/b", true, vec![], 0), bad("a/b", BadFileName::Slash));
-    let long = "é".repeat(1_000);
-    assert_eq!(new(&long, true, vec![], 0), bad(&"é".repeat(512), BadFileName::LongPart(2_000)));
+    let long = "é".repeat(3_000);
+    assert_eq!(new(&long, true, vec![], 0), bad(&"é".repeat(2_048), BadFileName::LongPart(6_000)));
+    let hidden = names::portable("\u{202e}gpj.exe".as_bytes()).expect("a name");
+    assert_eq!(new(&hidden, true, vec![], 0), bad(&hidden, BadFileName::Reordering('\u{202e}')));
+    assert_eq!(
+        new("d", true, vec![file(&hidden, 0)], 0),
+        bad(&hidden, BadFileName::Reordering('\u{202e}'))
+    );
 }
 
 #[test]

@@ -14,7 +14,7 @@ use kith_folders::index::is_within;
 use kith_folders::original_of;
 use kith_folders::sqlite::{Soundness, database_of};
 use kith_os::{CAPABILITIES, Dir, Meta, is_gone, unless_gone};
-use kith_pieces::names::{DEPTH_MAX, real};
+use kith_pieces::names::{DEPTH_MAX, real, real_target};
 
 use super::super::database::{Database, holds_pages, is_companion};
 use super::super::git;
@@ -118,7 +118,7 @@ impl Applier<'_> {
             _ if &*change.path != RULES_FILE => {
                 !kind.is_live() || !is_within(&change.path, RULES_FILE)
             }
-            Kind::Link { target } => link_to_rules(target.as_bytes()).is_some(),
+            Kind::Link { target } => link_to_rules(&real_target(target)).is_some(),
             other => *other != Kind::Directory,
         };
         if !readable {

@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 
 use kith_folders::entry::Kind;
 use kith_os::{Dir, unless_gone};
-use kith_pieces::names::real;
+use kith_pieces::names::{real, real_target};
 
 use super::super::site::descend;
 use super::journal::Planned;
@@ -30,7 +30,7 @@ impl Applier<'_> {
         let written = match &seen.kind {
             Kind::Deleted => Ok(()),
             Kind::Directory => dir.child_or_new(&name, false).map(drop),
-            Kind::Link { target } => dir.make_link(&name, target.as_bytes()),
+            Kind::Link { target } => dir.make_link(&name, &real_target(target)),
             Kind::File { content, executable } => {
                 let supply = self.supply(planned, *content)?;
                 let new = temporary_name(planned.number, Role::New, true);

@@ -7,6 +7,7 @@ use kith_folders::entry::{Content, Kind};
 use kith_folders::filter::TEMPORARY_PREFIX;
 use kith_os::access::Access;
 use kith_os::{Dir, File, FileType, Meta, is_refused};
+use kith_pieces::names::real_target;
 
 use super::super::history::{Claim, History};
 use super::super::partial::Partial;
@@ -98,7 +99,7 @@ impl Applier<'_> {
                 let dir = if place.submounted { &place.dir } else { &self.staging };
                 match dir.make_link(
                     &temporary_name(planned.number, Role::New, place.submounted),
-                    target.as_bytes(),
+                    &real_target(target),
                 ) {
                     Err(error) if is_refused(&error) && !place.abilities.modes => {
                         Err(Failure::Refused("this file system does not support symbolic links"))

@@ -26,6 +26,7 @@ use super::super::hash::{self, Piece, PieceHasher};
 use super::super::root::{NO_LINKS, Place, Root};
 use super::super::snapshots::Snapshots;
 use super::super::stamp::{CLOCK_STEP, age, provisional, stamp, unrounded, unsettled};
+use super::directories::needs_entry;
 use crate::pieces::place::split;
 use crate::{boot_ms, paths};
 
@@ -255,19 +256,14 @@ impl Inspector<'_> {
             return self.open_changed(state);
         }
         let listed = state.row.as_ref().is_some_and(|row| row.entry.kind == Kind::Directory);
-        if meta.is_dir()
-            && !listed
-            && (!self.root.place(path)?.dir.is_empty()? || git::packed::fills(site, path)?)
-        {
+        if meta.is_dir() && !listed && !needs_entry(self.root, &*self.root.place(path)?)? {
             return Ok(Step::Done(missing(target, state.row)));
         }
         let outcome = match hash::kind_of(&state.place.dir, &state.name, &meta)? {
             Some(kind) if self.is_unchanged(&state)? => self.found(state, kind)?,
             Some(_) => Outcome::Moving,
             None if meta.is_link() && !CAPABILITIES.links => self.skip(path, NO_LINKS),
-            None if meta.is_link() => {
-                self.skip(path, "its target is too long, or is not valid UTF-8")
-            }
+            None if meta.is_link() => self.skip(path, "its target is too long"),
             None => {
                 site.skipped.add_harmless(site.path(path), &"it is a socket, a pipe or a device");
                 Outcome::Unreported

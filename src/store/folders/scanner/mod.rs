@@ -1,6 +1,7 @@
 //! The scanner compares a folder with its index. It first walks the directories and compares stamps, and then inspects
 //! the paths that differ.
 
+mod directories;
 mod git;
 mod inspect;
 mod lists;
@@ -26,6 +27,7 @@ use kith_folders::status::{Polling, StopReason};
 use kith_os::{Meta, is_gone, name, unless_gone};
 use kith_pieces::names::{check_path, portable, real};
 
+use self::directories::may_need_entry;
 use self::inspect::{Inspector, Outcome};
 use self::lists::{Stamps, Targets};
 use self::lookalikes::Missed;
@@ -359,7 +361,9 @@ impl<'a> Scanner<'a> {
         if !place.path.is_empty() {
             match self.unseen.get(&place.path) {
                 Some(DIRECTORY) => drop(self.unseen.remove(&place.path)),
-                None if names.is_empty() => self.add_changed(&place.path),
+                None if may_need_entry(&self.root.conditions.filter, &place.path, &names) => {
+                    self.add_changed(&place.path)
+                }
                 _ => {}
             }
         }

@@ -1,6 +1,7 @@
 use std::os::unix::fs::symlink;
 
 use kith_folders::status::HoldReason;
+use kith_pieces::names::DEPTH_MAX;
 
 use super::*;
 
@@ -136,16 +137,30 @@ fn files_that_are_not_shared_are_named_until_they_are_gone() {
         all.into_iter().map(|(path, _)| path).collect::<Vec<_>>()
     };
     bench.write(RULES_FILE, "*.o\n");
-    bench.write("a\nb", "one");
-    bench.write("a\nb.o", "two");
+    let too_deep = |name: &str| format!("{}{name}", "d/".repeat(DEPTH_MAX));
+    bench.write(&too_deep("a"), "one");
+    bench.write(&too_deep("a.o"), "two");
     drop(std::os::unix::net::UnixListener::bind(bench.path("socket")).unwrap());
     assert_eq!(bench.index(), [RULES_FILE]);
-    assert_eq!(named(), ["a\nb", "socket"]);
-    fs::remove_file(bench.path("a\nb")).unwrap();
+    assert_eq!(named(), [too_deep("a"), "socket".into()]);
+    fs::remove_file(bench.path(&too_deep("a"))).unwrap();
     fs::remove_file(bench.path("socket")).unwrap();
-    bench.write("c\nd", "three");
+    bench.write(&too_deep("c"), "three");
     bench.scan();
-    assert_eq!(named(), ["c\nd"]);
+    assert_eq!(named(), [too_deep("c")]);
+}
+
+#[test]
+fn a_directory_with_only_ignored_files_has_an_entry() {
+    let bench = Bench::new();
+    bench.write(RULES_FILE, "*.log\ncache/\n");
+    for path in ["logs/a.log", "build/cache/x", "mixed/a.log", "mixed/cache", "seen/.DS_Store"] {
+        bench.write(path, "one");
+    }
+    (0..20).for_each(|number| bench.write(&format!("many/{number}.log"), "one"));
+    bench.write("many/text", "one");
+    assert_eq!(bench.index(), [RULES_FILE, "build", "logs", "many/text", "mixed/cache", "seen"]);
+    assert_eq!(bench.scan(), []);
 }
 
 #[test]
