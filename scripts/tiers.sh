@@ -54,8 +54,9 @@ system_tests() {
     ignored_tests "$SYSTEM_TESTS"
 }
 
+# The daemon has no tests of its own. Without it, cargo would build the cores again for the smaller graph.
 long_simulations() {
-    KITH_SIM_PERCENT=${KITH_SIM_PERCENT:-25} run_tests test-optimised "${SIMULATORS[@]}" -- --include-ignored
+    KITH_SIM_PERCENT=${KITH_SIM_PERCENT:-25} run_tests test-optimised --bin kith "${SIMULATORS[@]}" -- --include-ignored
 }
 
 # A test is in no tier if its file is not compiled, or its program is not selected.
