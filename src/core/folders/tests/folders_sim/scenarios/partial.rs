@@ -466,12 +466,18 @@ fn a_recovery_knows_that_the_first_upload_has_not_finished() {
     let recovery = world.replicas[0].recovery(Moment::Latest).unwrap();
     assert_eq!((recovery.paths().count(), recovery.was_ever_finished), (1, false));
 
-    // The rest is never uploaded, and so is no longer missing.
+    // The other file is never uploaded, and so is no longer missing.
+    let has_large = recovery.paths().any(|(path, _)| &*path == "large");
     world.crash(NAS, 0);
-    world.write_rules(NAS, "large\n.kithignore\n");
+    world.set_replica_down(0, true);
     world.boot(NAS);
     world.wait();
-    assert!(world.replicas[0].recovery(Moment::Latest).unwrap().is_finished);
+    world.exclude(NAS, if has_large { "small" } else { "large" });
+    world.wait();
+    world.set_replica_down(0, false);
+    world.wait();
+    let recovery = world.replicas[0].recovery(Moment::Latest).unwrap();
+    assert_eq!((recovery.paths().count(), recovery.is_finished), (1, true));
 }
 
 #[test]
