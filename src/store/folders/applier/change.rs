@@ -34,6 +34,20 @@ const COMPANION: &str = "it belongs to a database, and only the database itself 
 
 impl Applier<'_> {
     pub(super) fn apply(&mut self, planned: &Planned) -> Result<Done, Failure> {
+        let deletes_unknown =
+            !planned.change.row.kind().is_live() && planned.change.known.is_none();
+        match self.apply_on_disk(planned) {
+            // This disk refuses the name, so it has nothing to delete.
+            Err(Failure::Disk(error))
+                if deletes_unknown && error.kind() == ErrorKind::InvalidFilename =>
+            {
+                Ok(Done::default())
+            }
+            result => result,
+        }
+    }
+
+    fn apply_on_disk(&mut self, planned: &Planned) -> Result<Done, Failure> {
         let change = &planned.change;
         if let Some((directory, path)) = &change.export {
             return self.export(planned, directory, path).map(|()| Done::default());

@@ -17,6 +17,19 @@ fn an_older_member_can_end_the_entry_of_a_companion_but_not_delete_the_file() {
 }
 
 #[test]
+fn a_name_that_is_too_long_for_this_disk_fails_only_until_it_is_deleted() {
+    let bench = Bench::new();
+    bench.index();
+    // macOS and Windows allow 255 characters.
+    let name = "電".repeat(100);
+    for path in [format!("{name}/inner"), name] {
+        let refused = bench.apply(bench.change(&path, Kind::Directory));
+        assert!(matches!(refused, Err(ApplyObstacle::Failed(_))), "{refused:?}");
+        bench.apply(bench.change(&path, Kind::Deleted)).unwrap();
+    }
+}
+
+#[test]
 fn a_file_that_became_a_program_while_it_was_moved_is_looked_at_again() {
     let bench = Bench::new();
     bench.write("old", "x");
