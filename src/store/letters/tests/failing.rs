@@ -107,7 +107,7 @@ fn system_a_full_disk_delays_the_erasing_and_loses_nothing() {
     assert!(is_in_file());
     assert_eq!(all_came(&store), [(2, id(2))]);
     fs::remove_file(ballast).unwrap();
-    drop(store);
+    drop((file, store));
     let store = opened(dir, LIMITS);
     store.erase().unwrap();
     assert!(!is_in_file());
