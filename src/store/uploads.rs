@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use kith_os::space::Space;
 use kith_os::sync::sync_dir_of;
 use kith_os::{File, Meta, Open, canonical, name, path_bytes, path_from, rename};
-use kith_pieces::names::{BadFileName, check_sent, numbered, portable, real};
+use kith_pieces::names::{BadFileName, NAME_BYTES_MAX, check_sent, numbered, portable, real};
 use parking_lot::{Mutex, MutexGuard};
 
 /// Maximum number of uploads at once.
@@ -121,6 +121,9 @@ impl Uploads {
         check_sent(&shared)?;
         let name = real(&shared);
         name::check(&name)?;
+        if name.len() > NAME_BYTES_MAX {
+            return Err(name::Unsupported("it has more than 255 bytes").into());
+        }
         let name = path_from(&name).into_owned();
         fs::create_dir_all(&self.hidden).map_err(|source| disk(&self.hidden, source))?;
         let mut table = self.table();
@@ -335,9 +338,13 @@ mod tests {
     fn what_does_not_fit_is_refused_and_harms_nothing() {
         let dir = tempfile::tempdir().unwrap();
         let (uploads, now) = (Uploads::new(Some(dir.path().into()), "a"), Instant::now());
-        for name in ["", ".", "..", "../x", "/etc/x", "a/b", "a\0b", &"x".repeat(300)] {
+        for name in ["", ".", "..", "../x", "/etc/x", "a/b", "a\0b", "\u{202e}gpj.exe"] {
             assert!(matches!(uploads.begin(name, 1, now), Err(UploadError::Name(_))), "{name:?}");
         }
+        assert!(matches!(
+            uploads.begin(&"x".repeat(256), 1, now),
+            Err(UploadError::Unsupported(_))
+        ));
         assert!(matches!(uploads.begin("x", u64::MAX, now), Err(UploadError::NoRoom { .. })));
         assert!(matches!(Uploads::default().begin("x", 1, now), Err(UploadError::NoPlace)));
         let id = uploads.begin("x", 4, now).unwrap();
