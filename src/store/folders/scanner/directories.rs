@@ -14,8 +14,16 @@ use super::super::root::{Place, Root};
 /// Nearly every directory has a synced file among this many.
 const SAMPLE: usize = 8;
 
+/// Whether a walk that has listed these names must inspect their directory. The inspection reports
+/// any failure.
+pub(super) fn must_inspect(root: &Root, place: &Place, names: &[Vec<u8>]) -> bool {
+    names.is_empty()
+        || may_need_entry(&root.conditions.filter, &place.path, names)
+            && needs_entry(root, place).unwrap_or(true)
+}
+
 /// A quick test with only the names in a directory. If it fails, so does [`needs_entry`].
-pub(super) fn may_need_entry(filter: &Filter, directory: &str, names: &[Vec<u8>]) -> bool {
+fn may_need_entry(filter: &Filter, directory: &str, names: &[Vec<u8>]) -> bool {
     let may_be_ignored =
         |name| [false, true].iter().any(|it| is_ignored(filter, directory, name, *it));
     names.iter().map(Vec::as_slice).all(may_be_ignored)

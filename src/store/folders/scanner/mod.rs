@@ -27,7 +27,7 @@ use kith_folders::status::{Polling, StopReason};
 use kith_os::{Meta, is_gone, name, unless_gone};
 use kith_pieces::names::{check_path, portable, real};
 
-use self::directories::may_need_entry;
+use self::directories::must_inspect;
 use self::inspect::{Inspector, Outcome};
 use self::lists::{Stamps, Targets};
 use self::lookalikes::Missed;
@@ -361,9 +361,7 @@ impl<'a> Scanner<'a> {
         if !place.path.is_empty() {
             match self.unseen.get(&place.path) {
                 Some(DIRECTORY) => drop(self.unseen.remove(&place.path)),
-                None if may_need_entry(&self.root.conditions.filter, &place.path, &names) => {
-                    self.add_changed(&place.path)
-                }
+                None if must_inspect(&self.root, place, &names) => self.add_changed(&place.path),
                 _ => {}
             }
         }

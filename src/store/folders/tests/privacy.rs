@@ -83,7 +83,7 @@ fn no_change_of_nested_rules_by_a_member_publishes_a_file() {
         std::os::unix::fs::symlink("rules", bench.path(NESTED)).unwrap();
         bench.write("d/e/key", "secret");
         assert_eq!(bench.published("d/e/key"), [""; 0]);
-        assert_eq!(bench.index(), [NESTED, "d/rules"]);
+        assert_eq!(bench.index(), [NESTED, "d/e", "d/rules"]);
         change(&bench);
         let bench = bench.restart();
         let key = format!("{directory}/e/key");
@@ -108,13 +108,15 @@ fn replaced_rules_follow_a_rename_while_no_scan_can_see_the_whole_folder() {
     }
     bench.index();
     bench.apply(bench.change(NESTED, Kind::Deleted)).unwrap();
+    // No rule covers the directory itself.
+    let finds_only = |directory: &str| bench.scan().iter().all(|found| *found.path == *directory);
     for (from, to) in [("d", "e"), ("e", "f")] {
-        assert_eq!(bench.scan(), []);
+        assert!(finds_only(from));
         bench.rename(from, to);
     }
-    assert_eq!(bench.scan(), []);
+    assert!(finds_only("f"));
     fs::remove_dir_all(bench.path("bad")).unwrap();
-    assert_eq!(bench.scan(), []);
+    assert!(finds_only("f"));
     assert_eq!(bench.withheld(), ["f/key"]);
 }
 
@@ -141,7 +143,7 @@ fn litter_is_ignored_and_only_caches_go_with_their_directory() {
     for path in ["a/.DS_Store", "a/@eaDir/x.jpg/thumb.jpg", "b/.DS_Store", "b/.notes.swp"] {
         bench.write(path, path);
     }
-    assert_eq!(bench.scan(), []);
+    assert_eq!(Vec::from_iter(bench.scan().iter().map(|found| &*found.path)), ["a", "b"]);
     bench.store.prune(&bench.id, &["a".into(), "b".into()]);
     assert!(!bench.path("a").exists());
     assert_eq!(bench.read(".kith/.gitignore").unwrap(), "*\n");
