@@ -475,7 +475,7 @@ fn a_writer_can_write_nothing_that_is_ignored_private_or_outside() {
     let mut peer = shared.peer(Role::Writer, serving(PLANTED));
     let absolute = at(shared.node(), "outside/new").display().to_string();
     let deep = "d/".repeat(1_000) + "new";
-    let long = "n".repeat(300);
+    let long = "n".repeat(800);
     let link = Kind::Link { target: Text::first_of("/") };
     for kind in [Kind::Deleted, Kind::Directory, link, file(content_of(PLANTED))] {
         let paths = BAD_PATHS.into_iter().chain([absolute.as_str(), &deep, &long]);
