@@ -214,7 +214,8 @@ impl Mixture {
         members.iter().for_each(|a| members.iter().for_each(|b| world.link(*a, *b, true)));
         members.iter().for_each(|i| _ = world.command(*i, Command::Rescan { verify: false }));
         world.run_for(CALM);
-        for i in members {
+        // A file that is taken from a read-only copy can raise a question about its deletion.
+        for i in members.repeat(2) {
             let row = world.status(i).expect("the folder is open");
             if row.members.iter().flat_map(|one| &one.replica).any(|one| !one.troubles.is_empty()) {
                 for step in [ReplicaCommand::Unlock(*CODE), ReplicaCommand::Vouch { accept: true }]
