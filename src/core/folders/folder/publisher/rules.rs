@@ -106,7 +106,11 @@ impl Publisher {
         if seen.kind == Kind::Directory {
             if upkeep.pruned.contains(path) || folder.wants.is_deleting_below(path) {
                 return (Action::ScanWith(path.into()), Cause::OutdatedScan);
-            } else if upkeep.will_prune(path) {
+            }
+            // A directory that is back ends its own pending deletion. No later scan would.
+            let is_back = row
+                .is_some_and(|row| row.entry.kind == Kind::Directory && row.local_change.is_some());
+            if upkeep.will_prune(path) && !is_back {
                 return (Action::Skip, Cause::Emptied);
             }
         }
