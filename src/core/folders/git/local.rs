@@ -71,7 +71,9 @@ mod tests {
             let local = with_excluded(&without_modes(text.as_bytes()), &[name.clone().into()]);
             prop_assert_eq!(shared(&local), text.as_bytes());
             let rules = Rules::parse(&local).unwrap();
-            prop_assert!(rules.ignores(&name, false) && !rules.ignores("bbbbbb", false));
+            prop_assert!(rules.ignores(&name, false));
+            // Only a line break is written as a wildcard.
+            prop_assert_eq!(rules.ignores("b", false), name == "\n" || name == "\r");
         }
     }
 }
