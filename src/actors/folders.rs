@@ -27,6 +27,7 @@ use kith_folders::browsing::DiskTask;
 use kith_folders::event::{Effect, Event, FileState, RateLimits};
 use kith_folders::frame::FolderFrame;
 use kith_folders::layout::Part;
+use kith_folders::replica::RecentObjects;
 use kith_folders::replica::keys::SecretKey;
 use kith_folders::{FolderId, Folders as FoldersCore};
 use kith_mesh::NodeId;
@@ -128,6 +129,7 @@ pub struct FoldersDriver {
     events: Events,
     /// The running conversations with replicas. Each ends when its sender is dropped.
     replica_jobs: BTreeMap<u64, watch::Sender<()>>,
+    recent_objects: Arc<RecentObjects>,
     throttle: Arc<Throttle>,
     hosting: hosting::Hosting,
 }
@@ -164,6 +166,7 @@ impl FoldersDriver {
             last_job: 0,
             events: Events::default(),
             replica_jobs: BTreeMap::new(),
+            recent_objects: Arc::default(),
             throttle,
             hosting: hosting::Hosting::default(),
         }
@@ -330,8 +333,16 @@ impl Driver for FoldersDriver {
             Effect::CancelReplicaJob(number) => drop(actor.replica_jobs.remove(&number)),
             Effect::SaveShares(book) => actor.save_offers(book, ctx),
             Effect::Shared { job, result } => actor.shared(job, result),
-            Effect::Scan { folder, scan, scope, paced } => {
-                actor.scan(folder, scan, scope, paced, ctx)
+            Effect::Scan { folder, scan, scope, paced, reads_attributes } => {
+                actor.scan(folder, scan, scope, paced, reads_attributes, ctx)
+            }
+            Effect::RestoreAttributes { folder, job, to, dry_run, wanted } => {
+                let call = move |store: &FolderStore| {
+                    store.restore_attributes(&folder, to.as_deref(), dry_run, &wanted)
+                };
+                actor.ports.long.lane(folder.0).run(ctx, call, move |actor, report, ctx| {
+                    actor.handle_event(Event::AttributesRestored { folder, job, report }, ctx)
+                });
             }
             Effect::Reopen(folder) => actor.open(folder, ctx),
             Effect::Review { folder, removed } => actor.review(folder, removed, ctx),

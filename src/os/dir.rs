@@ -10,9 +10,10 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use crate::access::Access;
+use crate::inode::{Extended, Inode, Special};
 use crate::space::Space;
 use crate::sync::{Batch, Disk, sync_dir};
-use crate::sys::fs::{access, dir as sys, meta, volume};
+use crate::sys::fs::{access, dir as sys, inode, meta, volume};
 use crate::{Call, Faults, File, Meta, Op, Open, Quirk, is_refused, name, unless_gone};
 
 /// What can be expected of a file system.
@@ -96,6 +97,11 @@ impl Dir {
             faults.location = BuildHasherDefault::<DefaultHasher>::new().hash_one(place);
         }
         Ok(faults)
+    }
+
+    /// A second handle of this directory.
+    pub fn reopen(&self) -> io::Result<Dir> {
+        Ok(Dir { handle: self.handle.try_clone()?, faults: self.faults.clone() })
     }
 
     pub fn child(&self, name: &[u8]) -> io::Result<Dir> {
@@ -185,6 +191,40 @@ impl Dir {
     pub fn make_link(&self, name: &[u8], target: &[u8]) -> io::Result<()> {
         let name = &*self.check_new(Op::Create, name)?;
         sys::make_link(&self.handle, name, target)
+    }
+
+    /// Gives a file or link a further name, which must be free.
+    pub fn make_hard_link(&self, name: &[u8], to: &Dir, new_name: &[u8]) -> io::Result<()> {
+        let name = &*self.check_existing(Op::Open, name)?;
+        let new_name = &*to.check_new(Op::Create, new_name)?;
+        inode::make_hard_link(&self.handle, name, &to.handle, new_name)
+    }
+
+    /// Creates a pipe or device node that only its owner can use.
+    pub fn make_special(&self, name: &[u8], special: Special) -> io::Result<()> {
+        let name = &*self.check_new(Op::Create, name)?;
+        inode::make_special(&self.handle, name, special)
+    }
+
+    /// None unless the name is that of a pipe or device node.
+    pub fn special(&self, name: &[u8]) -> io::Result<Option<Special>> {
+        let name = &*self.check_existing(Op::Stat, name)?;
+        inode::special(&self.handle, name)
+    }
+
+    /// The extended attributes of a name. This is faster than [`Inode::extended`].
+    pub fn extended(&self, name: &[u8]) -> io::Result<Extended> {
+        let name = &*self.check_existing(Op::Stat, name)?;
+        inode::extended_at(&self.handle, name)
+    }
+
+    pub fn inode(&self, name: &[u8]) -> io::Result<Inode> {
+        let name = &*self.check_existing(Op::Attributes, name)?;
+        inode::open(&self.handle, name).map(Inode)
+    }
+
+    pub fn own_inode(&self) -> io::Result<Inode> {
+        self.handle.try_clone().map(Inode)
     }
 
     /// Fails with [`ErrorKind::ResourceBusy`] if the system enforces locks, and another program has locked a file or is

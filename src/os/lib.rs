@@ -36,6 +36,7 @@ mod dir;
 mod error;
 mod faults;
 mod file;
+pub mod inode;
 pub mod lease;
 pub mod lock;
 mod meta;

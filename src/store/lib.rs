@@ -6,6 +6,7 @@
 
 pub mod activity;
 pub mod archive;
+mod attributes;
 pub mod book_db;
 pub mod certificate;
 mod checked;

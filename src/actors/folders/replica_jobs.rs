@@ -1,10 +1,9 @@
 //! Runs the core's conversations with encrypted replicas, each on a worker thread and a stream of its own.
 
 use actix::{Context, Handler};
-use kith_folders::FolderId;
-use kith_folders::entry::Content;
 use kith_folders::event::{Answer, Command, Event, FileState};
 use kith_folders::layout::Part;
+use kith_folders::replica::RecentObjects;
 use kith_folders::replica::job::{Done, LocalFiles, ReplicaJob, Task};
 use kith_folders::replica::protocol::ReplicaError;
 use kith_folders::replica::status::VerifyReport;
@@ -19,7 +18,7 @@ use super::Folders;
 use super::requests::Later;
 use crate::messages::ControlReplica;
 
-struct FolderFiles<'a>(&'a FolderStore, FolderId);
+struct FolderFiles<'a>(&'a FolderStore, &'a RecentObjects);
 
 impl LocalFiles for FolderFiles<'_> {
     fn read(&self, file: &FileState, part: Part) -> Option<Vec<u8>> {
@@ -28,8 +27,8 @@ impl LocalFiles for FolderFiles<'_> {
         self.0.read(&[(file.clone(), part)], 0, &mut buffer).ok().map(|()| buffer)
     }
 
-    fn known_list(&self, content: &Content) -> Option<Vec<u8>> {
-        self.0.known_list(&self.1, *content)
+    fn recent(&self) -> Option<&RecentObjects> {
+        Some(self.1)
     }
 }
 
@@ -61,6 +60,7 @@ impl Folders {
         let device = self.ports.device.clone();
         let throttle = self.throttle.clone();
         let hosted = self.ports.hosted.clone();
+        let recent = self.recent_objects.clone();
         let call = move |store: &FolderStore| {
             let stream = streams
                 .filter(|_| wanted.has_changed().is_ok())
@@ -72,7 +72,7 @@ impl Folders {
             let greeting = job.greeting(&NodeId::of_key(&device.public()));
             job.run(
                 &mut Call::begin(Messages { stream, throttle }, &greeting, wanted)?,
-                &FolderFiles(store, folder),
+                &FolderFiles(store, &recent),
                 hosted.copies().get(folder, replica).as_deref(),
                 &device,
                 seed,

@@ -119,6 +119,7 @@ impl Folders {
         scan: u64,
         scope: Scope,
         paced: BTreeSet<FolderPath>,
+        reads_attributes: bool,
         ctx: &mut Context<Self>,
     ) {
         let workers = match scope {
@@ -130,7 +131,7 @@ impl Folders {
         let writer: Recipient<Checkpoint> = to(&ctx.address());
         let call = move |store: &FolderStore| {
             let (mut paths, mut earlier) = (0, None);
-            let report = store.scan(&folder, scan, scope, &paced, |event| {
+            let report = store.scan(&folder, scan, scope, &paced, reads_attributes, |event| {
                 if let Event::Found { found, .. } = &event {
                     paths += found.len();
                 }

@@ -106,6 +106,15 @@ pub struct Restored {
     pub failed: u64,
     /// The first 100 of them.
     pub failures: Vec<RestoreFailure>,
+    /// Number of paths that have got their owner, mode or other attributes back from a backup.
+    #[serde(default)]
+    pub attributes_changed: u64,
+    /// Number of paths that could not be given all of them.
+    #[serde(default)]
+    pub attributes_lacking: u64,
+    /// The first 100 of those, each with what it lacks.
+    #[serde(default)]
+    pub attribute_lacks: Vec<RestoreFailure>,
     /// Restoring at this time brings the replaced files back, Unix milliseconds; none if no file was replaced.
     pub undo_ms: Option<u64>,
     /// Members whose history is missing, because they are offline or did not answer.
@@ -229,7 +238,7 @@ async fn restore_file(
         return Err(Failure::refused(&what, Refused { why: format!("{path}: {why}") }));
     }
     let view = context.view();
-    let failures = report.failures.into_iter().map(|(path, why)| RestoreFailure { path, why });
+    let failures = |all: Vec<_>| all.into_iter().map(|(path, why)| RestoreFailure { path, why });
     answer(Restored {
         replaced_ms: report.files.iter().filter_map(|file| file.replaced_ms).max().unwrap_or(0),
         restored: report.restored,
@@ -243,7 +252,10 @@ async fn restore_file(
         unchanged: report.unchanged,
         approximate: report.approximate,
         failed: report.failed,
-        failures: failures.collect(),
+        failures: failures(report.failures).collect(),
+        attributes_changed: report.attributes.changed,
+        attributes_lacking: report.attributes.lacking,
+        attribute_lacks: failures(report.attributes.lacks).collect(),
         undo_ms: (report.replaced > 0 && !body.dry_run).then_some(report.undo_ms),
         unasked: members(&report.unasked, &view),
         undated: members(&report.undated, &view),

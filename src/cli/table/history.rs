@@ -16,6 +16,8 @@ use crate::cli::terminal_style::TerminalStyle;
 
 /// Maximum number of restored files that are named, except in a dry run.
 const RESTORED_SHOWN: usize = 20;
+/// The same for paths that lack attributes. All usually lack the same.
+const LACKS_SHOWN: usize = 5;
 
 const VERSIONS: [Column; 7] = [
     Column::new("PATH").cut_front(16),
@@ -101,6 +103,16 @@ pub fn restored(ask: &AskRestore, report: &Restored) -> String {
     for failure in &report.failures {
         text += &format!("  ! {}: {}\n", sentence(&failure.path), sentence(&failure.why));
     }
+    // That restored files have their attributes goes without saying.
+    if report.attributes_changed > 0
+        && (ask.at_ms.is_some() && ask.to.is_none() || report.restored == 0)
+    {
+        let verb = if ask.dry_run { "would put" } else { "put" };
+        let paths = quantity(report.attributes_changed, "path");
+        text += &format!("{verb} back the attributes of {paths}\n");
+    }
+    let lacks = report.attribute_lacks.iter().map(|lack| (&*lack.path, &*lack.why));
+    text += &attribute_lacks(report.attributes_lacking, lacks);
     text += &edited(report);
     if report.approximate > 0 {
         let files = quantity(report.approximate, "file");
@@ -122,6 +134,21 @@ pub fn restored(ask: &AskRestore, report: &Restored) -> String {
             }
             None => format!("{files} would be replaced and kept in the history\n"),
         };
+    }
+    text
+}
+
+/// Names the first of the paths that have not got all their attributes.
+pub fn attribute_lacks<'a>(count: u64, lacks: impl Iterator<Item = (&'a str, &'a str)>) -> String {
+    if count == 0 {
+        return String::new();
+    }
+    let mut text = format!("could not put back all attributes of {}:\n", quantity(count, "path"));
+    for (path, lack) in lacks.take(LACKS_SHOWN) {
+        text += &format!("  {} lacks its {}\n", sentence(path), sentence(lack));
+    }
+    if let Some(more @ 1..) = count.checked_sub(LACKS_SHOWN as u64) {
+        text += &format!("  and {more} more\n");
     }
     text
 }

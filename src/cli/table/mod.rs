@@ -33,7 +33,7 @@ pub use folder_sharing::folder_members;
 pub use folders::{by_name, folder, folder_details, folder_options, folders, reverted};
 pub use forwards::{forwards, offers};
 pub use health::{device_health, muted};
-pub use history::{folder_log, local_time, restored, versions};
+pub use history::{attribute_lacks, folder_log, local_time, restored, versions};
 use kith_api::shapes::{
     Graph, Health, HexId, Link, LinkState, NodeState, Peer, Peers, Router, Status, Why,
 };

@@ -10,6 +10,7 @@ use kith_pieces::event::Policy;
 use kith_pieces::frame::Reject;
 use serde::{Deserialize, Serialize};
 
+use super::attributes::{AttributeReport, ScannedAttributes, WantedAttributes};
 use super::browsing::{BrowseError, BrowseOutcome, DiskResult, DiskTask, Request};
 use super::cause::Cause;
 use super::entry::{Content, Kind};
@@ -289,6 +290,18 @@ pub enum Event {
         folder: FolderId,
         conditions: Arc<ScanConditions>,
     },
+    /// A scan reports attributes, once and before any `Found`.
+    Attributes {
+        folder: FolderId,
+        scan: u64,
+        scanned: Box<ScannedAttributes>,
+    },
+    /// [`Effect::RestoreAttributes`] is done.
+    AttributesRestored {
+        folder: FolderId,
+        job: u64,
+        report: AttributeReport,
+    },
     /// A scan reports what is at some paths. Missing paths come before all others.
     Found {
         folder: FolderId,
@@ -460,6 +473,18 @@ pub enum Effect {
         scope: Scope,
         /// Files that are not read if they have changed, but listed in [`ScanReport::paced`].
         paced: BTreeSet<FolderPath>,
+        /// Whether `Attributes` is to follow, too.
+        reads_attributes: bool,
+    },
+    /// Give paths their attributes, in this order. `AttributesRestored` follows.
+    RestoreAttributes {
+        folder: FolderId,
+        /// The number of the command.
+        job: u64,
+        /// As [`RestoreOptions::to`]. The paths are then below that directory.
+        to: Option<String>,
+        dry_run: bool,
+        wanted: Vec<WantedAttributes>,
     },
     /// A stopped folder can run again: finish its interrupted changes and read its index. `Open` follows.
     Reopen(FolderId),

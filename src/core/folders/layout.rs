@@ -80,6 +80,12 @@ impl Content {
         u64::from(piece) * self.piece_bytes()
     }
 
+    /// The place of a piece in the file.
+    pub fn piece_range(&self, piece: u32) -> std::ops::Range<u64> {
+        let start = self.piece_start(piece);
+        start..start + u64::from(self.part_bytes(Part::Piece(piece)))
+    }
+
     /// Whether the length is at most [`FILE_BYTES_MAX`].
     pub fn is_valid(&self) -> bool {
         self.bytes <= FILE_BYTES_MAX

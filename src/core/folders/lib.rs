@@ -12,6 +12,7 @@
 
 pub mod anchors;
 mod area;
+pub mod attributes;
 pub mod browsing;
 mod burst;
 pub mod cause;
@@ -419,6 +420,12 @@ impl Folders {
                 self.tell(folder, out, |folder, turn| {
                     folder.found_all(scan, found, is_freeing, turn)
                 })
+            }
+            Event::Attributes { folder, scan, scanned } => {
+                self.tell(folder, out, |folder, _| folder.attributes_scanned(scan, *scanned))
+            }
+            Event::AttributesRestored { folder, job, report } => {
+                self.tell(folder, out, |folder, turn| folder.attributes_restored(job, report, turn))
             }
             Event::Scanned { folder, scan, report } => {
                 self.tell(folder, out, |folder, turn| folder.scanned(scan, report, turn))

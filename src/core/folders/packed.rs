@@ -263,6 +263,15 @@ impl PackedMap {
         })
     }
 
+    /// The items at and below a path, in order. The empty path is the root.
+    pub fn within(&self, directory: &str) -> impl Iterator<Item = (String, &[u8])> {
+        let own = self.get(directory).filter(|_| !directory.is_empty());
+        let prefix = if directory.is_empty() { String::new() } else { format!("{directory}/") };
+        let later = self.iter_from(&prefix).map(|item| (item.path(), item.value));
+        let below = later.take_while(move |(path, _)| path.starts_with(&prefix));
+        own.map(|value| (directory.to_owned(), value)).into_iter().chain(below)
+    }
+
     /// The items whose paths begin with this text, in order.
     pub fn starting_with<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = PackedItem<'a>> {
         self.iter_from(prefix).take_while(move |item| item.starts_with(prefix))

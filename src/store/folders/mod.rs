@@ -56,6 +56,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use kith_folders::attributes::{AttributeReport, WantedAttributes};
 use kith_folders::entry::Content;
 use kith_folders::event::{
     Apply, ApplyObstacle, Event, FileState, OpenFolder, RowUpdate, Tidy, WriteError,
@@ -74,7 +75,7 @@ use kith_folders::{FolderId, OWN_DIRECTORY};
 use kith_mesh::NodeId;
 pub use kith_os::watch::Notices;
 use kith_os::watch::Watcher;
-use kith_os::{Faults, is_full, is_gone, path_from};
+use kith_os::{CAPABILITIES, Dir, Faults, is_full, is_gone, path_from, unless_gone};
 use kith_pieces::frame::Reject;
 use kith_pieces::names::check_path;
 use kith_pieces::sha256::{self, Method};
@@ -93,6 +94,7 @@ pub use self::rules_file::RulesFile;
 use self::scanner::Scanner;
 pub use self::selecting::Choice;
 pub use self::site::Options;
+pub(crate) use self::site::descend;
 use self::site::{Shared, Site};
 pub use self::skipped::SKIPPED_MAX;
 use self::snapshots::Snapshots;
@@ -102,6 +104,7 @@ pub use self::staging::{Stored, UncheckedPart};
 use self::tables::{Change, Item, Tables};
 pub use self::tables::{FOLDERS_FILE, Folder, loss};
 use super::database::{DbError, encode};
+use crate::attributes::AttributeWriter;
 use crate::paths;
 
 impl Folder {
@@ -289,6 +292,7 @@ impl FolderStore {
         number: u64,
         scope: Scope,
         paced: &BTreeSet<FolderPath>,
+        reads_attributes: bool,
         mut send: impl FnMut(Event),
     ) -> Result<ScanReport, StopReason> {
         let site = self.site(id).ok_or(StopReason::RootMissing)?;
@@ -297,7 +301,39 @@ impl FolderStore {
             site.inspect()?;
             return Err(StopReason::Disk("interrupted changes cannot be finished".to_owned()));
         }
-        Scanner::run(&site, number, scope, paced, &mut send)
+        Scanner::run(&site, number, scope, paced, reads_attributes, &mut send)
+    }
+
+    /// Does [`Effect::RestoreAttributes`](kith_folders::event::Effect::RestoreAttributes).
+    pub fn restore_attributes(
+        &self,
+        id: &FolderId,
+        to: Option<&str>,
+        dry_run: bool,
+        wanted: &[WantedAttributes],
+    ) -> AttributeReport {
+        let write = || {
+            let site = self.site_or_error(id)?;
+            let _applying = site.applying.lock();
+            let top = match to {
+                // It is missing in a dry run, or if no file has arrived.
+                Some(to) => unless_gone(Dir::open(&paths::from_text(to), &site.shared.faults))?,
+                None => {
+                    Some(site.open_marked().map_err(|stop| io::Error::other(stop.to_string()))?)
+                }
+            };
+            let Some(top) = top.filter(|_| CAPABILITIES.modes) else {
+                return Ok(AttributeReport::default());
+            };
+            let mut writer = AttributeWriter::new(&top, dry_run);
+            wanted.iter().for_each(|one| writer.write(one));
+            Ok(writer.report)
+        };
+        write().unwrap_or_else(|error: io::Error| {
+            let mut report = AttributeReport::default();
+            report.add_lack("", format!("attributes ({error})"));
+            report
+        })
     }
 
     /// Trusts a folder's directories again, unless its conditions have changed since `epoch`.
@@ -448,11 +484,6 @@ impl FolderStore {
                 self.read_part(&mut opener, file, *part, skip as u32, buffer)
             },
         )
-    }
-
-    /// The hashes of a content's pieces, if they are known without reading it.
-    pub fn known_list(&self, id: &FolderId, content: Content) -> Option<Vec<u8>> {
-        sources::known_list(&*self.site(id)?, content)
     }
 
     fn read_part(

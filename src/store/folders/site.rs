@@ -143,7 +143,7 @@ pub(super) struct Site {
 }
 
 /// Opens a directory below another. `make`: whether missing directories are created, and if so, whether they are private.
-pub(super) fn descend(mut dir: Dir, path: &str, make: Option<bool>) -> io::Result<Dir> {
+pub(crate) fn descend(mut dir: Dir, path: &str, make: Option<bool>) -> io::Result<Dir> {
     for name in path.split('/').filter(|name| !name.is_empty()).map(real) {
         dir = match make {
             Some(private) => dir.child_or_new(&name, private)?,

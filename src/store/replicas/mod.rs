@@ -5,6 +5,7 @@
 
 mod copies;
 mod directory;
+mod finishing;
 mod recovered;
 #[cfg(test)]
 mod tests;
@@ -37,6 +38,7 @@ use serde::{Deserialize, Serialize};
 pub use self::copies::LogCopies;
 use self::directory::disk_denial;
 pub use self::directory::{DirectoryError, ReplicaDirectory};
+pub use self::finishing::finish_recovery;
 pub use self::recovered::{RecoveredTree, RecoveryTally, is_below_any};
 pub use self::unfinished::UnfinishedRecovery;
 use self::watched::Watched;

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
 use kith_folders::OWN_DIRECTORY;
+use kith_folders::attributes::AttributeReport;
 use kith_folders::entry::{Content, Entry, Kind};
 use kith_folders::filter::TEMPORARY_PREFIX;
 use kith_folders::index::is_within;
@@ -19,6 +20,8 @@ use serde::Serialize;
 use sha2::{Digest, Sha256};
 
 use super::directory::unless_missing;
+use crate::folders::descend;
+use crate::pieces::place::split;
 
 /// What was written so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -31,6 +34,7 @@ pub struct RecoveryTally {
     pub failed: u64,
     /// These paths, each with the reason. Untrusted text.
     pub failures: Vec<(String, String)>,
+    pub attributes: AttributeReport,
 }
 
 /// The directory that receives the files.
@@ -187,6 +191,13 @@ impl RecoveredTree {
         self.partial.insert((file, name)).0.set_len(content.bytes)
     }
 
+    fn make_hard_link(&mut self, path: &str, twin: &str) -> io::Result<()> {
+        let ((directory, name), (twin_directory, twin)) = (split(path), split(twin));
+        let from = descend(self.root.reopen()?, twin_directory, None)?;
+        self.enter(directory)?;
+        from.make_hard_link(&real(twin), self.dir(), &real(name))
+    }
+
     fn count(&mut self, entry: &Entry) {
         self.tally.files += 1;
         self.tally.bytes += entry.kind.bytes();
@@ -241,6 +252,21 @@ impl RecoveryTarget for RecoveredTree {
             self.fail(path, &error);
             Present::Settled
         })
+    }
+
+    fn link(&mut self, path: &str, entry: &Entry, twin: &str) -> bool {
+        if is_own(path) || self.tally.failures.iter().any(|(failed, _)| failed == twin) {
+            return false;
+        }
+        let linked = self.make_hard_link(path, twin);
+        // The path is then written like any other, and reports its own failure.
+        let is_linked =
+            linked.inspect_err(|error| log::debug!("cannot link {path}: {error}")).is_ok();
+        if is_linked {
+            (self.on_progress)(entry.kind.bytes());
+            self.count(entry);
+        }
+        is_linked
     }
 
     fn put(&mut self, path: &str, entry: &Entry, piece: u32, bytes: Option<&[u8]>) -> bool {

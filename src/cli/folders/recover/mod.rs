@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use indicatif::{ProgressBar, ProgressStyle};
 use kith_store::replicas::{
     Moment, RecoveredTree, Recovery, RecoveryError, RecoveryTally, ReplicaConversation,
-    UnfinishedRecovery, is_below_any,
+    UnfinishedRecovery, finish_recovery, is_below_any,
 };
 use kith_store::unix_ms;
 use kith_text::program::KITH;
@@ -23,7 +23,7 @@ use self::source::{Opened, unreadable};
 use super::parse_time;
 use crate::cli::args::{Flags, RecoverArgs};
 use crate::cli::error::{CliError, Exit};
-use crate::cli::table::{local_time, sentence};
+use crate::cli::table::{attribute_lacks, local_time, sentence};
 use crate::cli::terminal_style::{print, print_aside};
 use crate::cli::time_zone::local_zone;
 
@@ -96,9 +96,10 @@ pub fn recover(flags: &Flags, args: &RecoverArgs) -> Result<(), CliError> {
             name_leftovers(dir, &recovery, &mut tally).map_err(|error| unwritable(dir, &error))?;
         }
         let has_all = args.paths.is_empty() || earlier.is_none_or(|old| old.paths == note.paths);
-        if has_all && recovery.is_whole && tally.failed == 0 {
-            UnfinishedRecovery::end(dir).map_err(|error| unwritable(dir, &error))?;
-        }
+        let is_complete = has_all && recovery.is_whole && tally.failed == 0;
+        let is_wanted = |path: &str| is_below_any(path, &args.paths);
+        tally.attributes = finish_recovery(dir, &recovery, is_wanted, is_complete)
+            .map_err(|error| unwritable(dir, &error))?;
     }
     report(args, &recovery, &tally)
 }
@@ -163,7 +164,9 @@ fn fetch(
 
 /// An attempt that lacked records may have written files that this state does not have.
 fn name_leftovers(dir: &Path, recovery: &Recovery, tally: &mut RecoveryTally) -> io::Result<()> {
-    for path in UnfinishedRecovery::leftovers(dir, recovery.paths().map(|(path, _)| path))? {
+    let specials = recovery.attributes(|_| true).filter(|one| one.attributes.is_special());
+    let paths = recovery.paths().map(|(path, _)| path).chain(specials.map(|one| one.path));
+    for path in UnfinishedRecovery::leftovers(dir, paths)? {
         let why = "it is not part of this state; move it away";
         tally.failed += 1;
         tally.failures.push((path.display().to_string(), why.into()));
@@ -197,6 +200,10 @@ fn report(args: &RecoverArgs, recovery: &Recovery, tally: &RecoveryTally) -> Res
         print_aside(&format!(
             "warning: a device that was removed has last written or deleted {paths}; if it was stolen, use --at with an earlier time\n"
         ));
+    }
+    let lacks = tally.attributes.lacks.iter().map(|(path, lack)| (&**path, &**lack));
+    if tally.attributes.lacking > 0 {
+        print_aside(&format!("warning: {}", attribute_lacks(tally.attributes.lacking, lacks)));
     }
     let verdict = verdict(recovery, tally);
     let found = format!(

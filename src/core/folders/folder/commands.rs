@@ -9,6 +9,7 @@ use super::restoring::{Ended, Surroundings};
 use super::wants::Origin;
 use super::{Folder, Turn, view};
 use crate::Holder;
+use crate::attributes::AttributeReport;
 use crate::contact::Urgency;
 use crate::event::{Answer, Command, Reader};
 use crate::history::HistoryPage;
@@ -117,6 +118,13 @@ impl Folder {
         turn: &mut Turn,
     ) {
         if let Some(ended) = self.restores.end_item(path, replaced, &self.puller.wants) {
+            self.end_job(ended, turn);
+        }
+    }
+
+    /// The disk has put the attributes of a restore back.
+    pub fn attributes_restored(&mut self, job: u64, report: AttributeReport, turn: &mut Turn) {
+        if let Some(ended) = self.restores.attributed(job, report) {
             self.end_job(ended, turn);
         }
     }

@@ -19,6 +19,7 @@
 
 mod access;
 mod alerts;
+mod attributes;
 mod commands;
 mod conflicts;
 mod contacts;
@@ -62,6 +63,7 @@ use kith_mesh::{NodeId, Time};
 use self::access::Rights;
 pub(super) use self::access::{own_role, restriction};
 use self::alerts::{Alerts, Occasion};
+use self::attributes::DiskAttributes;
 use self::contacts::Contacts;
 use self::copies::{Copies, Saving};
 use self::damage::Damages;
@@ -207,6 +209,7 @@ pub(super) struct Folder {
     copies: Copies,
     restores: Restores,
     pub replicas: Replicas,
+    attributes: DiskAttributes,
 }
 
 impl Folder {
@@ -273,6 +276,7 @@ impl Folder {
 
             restores: Restores::default(),
             replicas: Replicas::default(),
+            attributes: DiskAttributes::default(),
         };
         folder.removals.follow(&folder.rights, &folder.index, now);
         folder

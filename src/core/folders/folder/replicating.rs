@@ -5,6 +5,7 @@ use kith_mesh::NodeId;
 use super::replicas::{Action, Change, Delivery, Replica};
 use super::{Folder, FolderView, Miss, Turn, view};
 use crate::Holder;
+use crate::attributes::ScannedAttributes;
 use crate::frame::NamedPart;
 use crate::replica::job::{Done, ReplicaHistory};
 use crate::replica::protocol::ReplicaError;
@@ -67,11 +68,21 @@ impl Folder {
             self.state_changed(turn.now);
         }
         self.replicas.add_listed(&view!(self), turn.unix_ms);
+        if self.attributes.want(!self.replicas.ids().is_empty() && self.view().writes()) {
+            self.schedule.rescan_now(false, turn.now);
+        }
         for id in self.replicas.ids() {
             if self.on_replica(&id, turn, Replica::follow_network) == Some(true) {
                 self.disconnect_replica(&id, turn);
                 self.on_replica(&id, turn, |replica, _, turn| replica.restart(turn));
             }
+        }
+    }
+
+    /// A scan has read attributes.
+    pub fn attributes_scanned(&mut self, scan: u64, scanned: ScannedAttributes) {
+        if self.schedule.is_running(scan) {
+            self.replicas.touch_attributes(&self.attributes.take(scan, scanned));
         }
     }
 
@@ -84,7 +95,8 @@ impl Folder {
                 replica.catch_up(&touched, is_restoring, folder, turn)
             });
             self.on_replica(id, turn, |replica, folder, turn| {
-                replica.compare_paths(folder, turn.unix_ms)
+                replica.compare_paths(folder, turn.unix_ms);
+                replica.compare_attributes(folder);
             });
             self.on_replica(id, turn, Replica::serve_commands);
             if self.on_replica(id, turn, |replica, _, _| replica.is_ready()) == Some(true) {
@@ -173,8 +185,9 @@ impl Folder {
     ) {
         let folder = view!(self);
         let mut page = (0, Err(String::new()));
-        if let Some((history, replica)) = history.zip(self.replicas.get_mut(id)) {
+        if let Some((mut history, replica)) = history.zip(self.replicas.get_mut(id)) {
             self.restores.date_listing(query, &history, &folder, turn);
+            self.restores.take_attributes(query, &mut history, turn.unix_ms);
             page = (history.now_ms, Ok((replica.versions(history.versions), None)));
         }
         let asked = (Some(Holder::Replica(*id)), query);

@@ -97,6 +97,7 @@ impl Folder {
                 scan: PROBE,
                 scope: Scope::Probe,
                 paced: BTreeSet::new(),
+                reads_attributes: false,
             });
         }
         while self.view().is_active()
@@ -108,7 +109,10 @@ impl Folder {
                     after.scan.get_or_insert(scan);
                 }
             }
-            turn.out.push(Effect::Scan { folder, scan, scope, paced: self.paced(turn.now) });
+            let is_awaited = self.after_scan.iter().any(|after| after.scan == Some(scan));
+            let reads_attributes = self.attributes.begin(scan, &scope, is_awaited);
+            let paced = self.paced(turn.now);
+            turn.out.push(Effect::Scan { folder, scan, scope, paced, reads_attributes });
         }
     }
 
@@ -202,6 +206,7 @@ impl Folder {
             *probe_at = Some(turn.now + PROBE_EVERY * 10);
             return turn.out.push(Effect::Reopen(self.id));
         }
+        self.attributes.end(scan);
         report.paced.retain(|target| !self.puller.moves.pinned.contains_key(&target.path));
         for path in &report.companions {
             self.retire_companion(path, turn);
@@ -504,7 +509,13 @@ impl Folder {
     pub fn verify(&mut self, paths: Vec<FolderPath>, turn: &mut Turn) {
         let (scan, scope) = (turn.next_number(), Scope::Scrub(paths));
         self.schedule.add(scan, scope.clone(), turn.now);
-        turn.out.push(Effect::Scan { folder: self.id, scan, scope, paced: self.paced(turn.now) });
+        turn.out.push(Effect::Scan {
+            folder: self.id,
+            scan,
+            scope,
+            paced: self.paced(turn.now),
+            reads_attributes: false,
+        });
     }
 }
 

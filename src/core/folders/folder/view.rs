@@ -6,6 +6,7 @@ use kith_mesh::NodeId;
 use kith_mesh::access::{Access, FolderRole};
 use kith_pieces::names::check_path;
 
+use super::attributes::DiskAttributes;
 use super::following::Departed;
 use super::removals::Removals;
 use super::replicas::Replicas;
@@ -48,6 +49,7 @@ pub(crate) struct FolderView<'a> {
     pub(super) schedule: &'a Schedule,
     pub(super) damage: &'a Damages,
     pub(super) departed: &'a Departed,
+    pub(super) attributes: &'a DiskAttributes,
     pub(super) has_brought_files: bool,
 }
 
@@ -74,6 +76,7 @@ macro_rules! view {
             schedule: &$folder.schedule,
             damage: &$folder.damage,
             departed: &$folder.puller.departed,
+            attributes: &$folder.attributes,
             has_brought_files: $folder.copies.has_brought_files(),
         }
     };

@@ -13,6 +13,7 @@ use super::log::LogReader;
 use super::protocol::{ReplicaConversation, ReplicaError, ReplicaSummary};
 use super::record::{Condition, StoredEntry};
 use super::recovery::{Recovery, RecoveryError};
+use crate::attributes::Attributes;
 use crate::index::Seen;
 use crate::{FolderId, FolderKey};
 
@@ -44,6 +45,29 @@ pub struct Change {
     pub by: BTreeSet<String>,
     /// The first of the paths. Untrusted text.
     pub first_path: String,
+}
+
+impl Change {
+    fn note(&mut self, path: &str, by: &str) {
+        if self.by.is_empty() {
+            self.first_path = if path.is_empty() { "." } else { path }.to_owned();
+        }
+        self.by.insert(by.to_owned());
+    }
+}
+
+/// Whether something that exists gets other attributes than it had, apart from a time.
+fn is_change(ledger: &Ledger, path: &str, new: Option<&Attributes>) -> bool {
+    let recorded = |path: &str| ledger.attributes(path);
+    let changed = |at: &str| if at == path { new.cloned() } else { recorded(at) };
+    let slot = ledger.get(path).filter(|slot| slot.stored.entry.kind.has_content());
+    let (old, new) = match slot.map(|slot| slot.stored.entry.kind) {
+        Some(kind) => {
+            (Attributes::of_file(path, &kind, recorded), Attributes::of_file(path, &kind, changed))
+        }
+        None => (recorded(path), new.cloned()),
+    };
+    old.zip(new).is_some_and(|(old, new)| !old.is_like(&new) && ledger.has_use_for(path, &new))
 }
 
 /// A replica whose keys are known.
@@ -112,6 +136,18 @@ impl Archive {
             let Some(record) = record else { return };
             let mut change =
                 Change { number: record.number, at_ms: record.at_ms, ..Change::default() };
+            let written =
+                BTreeSet::from_iter(record.content.changes.iter().map(|(path, _)| &**path));
+            for (path, new) in record.content.attributes.iter() {
+                if !written.contains(&**path)
+                    && is_wanted(path)
+                    && is_change(&ledger, path, new.as_ref())
+                {
+                    change.modified += 1;
+                    change.note(path, record.content.recorder.as_ref().map_or("", |one| &one.name));
+                }
+            }
+            ledger.set_attributes(record.number, &record.content);
             for (path, stored) in record.content.changes.into_vec() {
                 match (ledger.get(&path).and_then(|old| file(&old.stored)), file(&stored)) {
                     (old, new) if old == new || !is_wanted(&path) => continue,
@@ -119,10 +155,7 @@ impl Archive {
                     (_, None) => change.deleted += 1,
                     _ => change.modified += 1,
                 }
-                if change.by.is_empty() {
-                    change.first_path = path.to_string();
-                }
-                change.by.insert(stored.entry.by.to_string());
+                change.note(&path, &stored.entry.by);
                 ledger.set(&path, &Slot { number: record.number, stored }, record.at_ms);
             }
             changes.extend(Some(change).filter(|change| !change.by.is_empty()));

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use zstd::bulk::{Compressor, Decompressor};
 
-use super::FORMAT;
 use crate::FolderId;
 use crate::entry::Content;
 
@@ -24,9 +23,17 @@ const NONCE_BYTES: usize = 24;
 /// Length of the two numbers before the data: its plain length and its stored length.
 const LENGTHS_BYTES: usize = 8;
 const ZSTD_LEVEL: i32 = 6;
+/// The first byte of the associated data. Records of all formats share their objects.
+const SEALING: u8 = 1;
 
 pub type ObjectName = [u8; 16];
 pub type KeyId = [u8; 8];
+
+/// The id under which a key stores files in chunks, or the reverse. The id of a content's key thus
+/// tells all that is needed to find it.
+pub fn chunked_id(id: KeyId) -> KeyId {
+    id.map(|byte| !byte)
+}
 
 /// HKDF-SHA-256 without a salt.
 pub(super) fn derive<const N: usize>(secret: &[u8], purpose: &str) -> [u8; N] {
@@ -50,10 +57,12 @@ impl StorageKey {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ObjectKind {
-    /// A piece of a file.
+    /// A piece or chunk of a file.
     Piece = 0,
-    /// The hashes of a file's pieces.
+    /// The hashes of a file's pieces. Only format 1 has written these.
     List = 1,
+    /// Those hashes, and the file's chunks.
+    Table = 2,
 }
 
 /// The subkeys of a storage key, for one folder.
@@ -61,15 +70,40 @@ pub enum ObjectKind {
 pub struct Cipher {
     folder: FolderId,
     naming: Hmac<Sha256>,
+    cutting: Hmac<Sha256>,
     aead: XChaCha20Poly1305,
+    is_chunked: bool,
 }
 
 impl Cipher {
     /// Derives the subkeys.
     pub fn new(key: &StorageKey, folder: FolderId) -> Cipher {
-        let naming = Hmac::new_from_slice(&derive::<32>(&key.0, "replica-naming"));
-        let aead = XChaCha20Poly1305::new(&derive::<32>(&key.0, "replica-encryption").into());
-        Cipher { folder, naming: naming.expect("HMAC takes keys of any length"), aead }
+        let mac = |purpose| {
+            Hmac::new_from_slice(&derive::<32>(&key.0, purpose))
+                .expect("HMAC takes keys of any length")
+        };
+        Cipher {
+            folder,
+            naming: mac("replica-naming"),
+            cutting: mac("replica-cutting"),
+            aead: XChaCha20Poly1305::new(&derive::<32>(&key.0, "replica-encryption").into()),
+            is_chunked: false,
+        }
+    }
+
+    /// The cipher for the key's [`chunked_id`].
+    pub fn chunked(self) -> Cipher {
+        Cipher { is_chunked: true, ..self }
+    }
+
+    pub(super) fn is_chunked(&self) -> bool {
+        self.is_chunked
+    }
+
+    /// A number that only holders of the key can predict.
+    pub(super) fn draw(&self, from: u64) -> u64 {
+        let mac = self.cutting.clone().chain_update(from.to_be_bytes());
+        u64::from_be_bytes(*mac.finalize().into_bytes().first_chunk().expect("32 bytes"))
     }
 
     /// The name of the object whose plain text has this hash.
@@ -78,14 +112,18 @@ impl Cipher {
         *mac.finalize().into_bytes().first_chunk().expect("32 bytes")
     }
 
-    /// The object through which all of a content is found: its list, or its only piece.
+    /// The object through which all of a content is found: its table or list, or its only piece.
     pub fn root(&self, content: &Content) -> ObjectName {
-        let kind = if content.pieces() > 1 { ObjectKind::List } else { ObjectKind::Piece };
+        let kind = match content.pieces() {
+            ..=1 => ObjectKind::Piece,
+            _ if self.is_chunked => ObjectKind::Table,
+            _ => ObjectKind::List,
+        };
         self.name(kind, &content.hash)
     }
 
     fn associated(&self, context: &[u8]) -> Vec<u8> {
-        [&[FORMAT][..], &self.folder.0, context].concat()
+        [&[SEALING][..], &self.folder.0, context].concat()
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use kith_mesh::NodeId;
 
+use super::attribute_history::{AttributeHistory, NOW};
 use super::cipher::KeyId;
 use super::dating::Dating;
 use super::log::OpenRecord;
@@ -32,6 +33,7 @@ pub(crate) struct LoggedVersion {
 pub struct ReplicaHistory {
     pub(crate) now_ms: u64,
     pub(crate) versions: Vec<LoggedVersion>,
+    pub(crate) attributes: AttributeHistory,
     dating: Dating,
     /// All records from this number on were read.
     whole_from: u64,
@@ -40,6 +42,11 @@ pub struct ReplicaHistory {
 }
 
 impl ReplicaHistory {
+    /// The moment of its attributes that a time means.
+    pub(crate) fn moment_at(&self, at_ms: u64) -> Option<u64> {
+        self.dating.cut(at_ms).map(|cut| cut.numbers.end)
+    }
+
     /// Whether it has the whole state at a time.
     pub(crate) fn covers(&self, at_ms: u64) -> bool {
         self.dating.cut(at_ms).is_some_and(|cut| {
@@ -68,6 +75,7 @@ impl ReplicaHistory {
 #[derive(Default)]
 pub(super) struct Timeline {
     paths: BTreeMap<String, VecDeque<LoggedVersion>>,
+    attributes: AttributeHistory,
     count: usize,
     listed_from: u64,
 }
@@ -75,6 +83,7 @@ pub(super) struct Timeline {
 impl Timeline {
     /// Follows the changes at and below `scope`.
     pub fn add(&mut self, scope: &str, record: &OpenRecord) {
+        self.attributes.add(scope, record);
         let changes = &record.content.changes;
         let arrived =
             BTreeSet::from_iter(changes.iter().filter_map(|(_, stored)| stored.content()));
@@ -125,14 +134,25 @@ impl Timeline {
         }
     }
 
-    pub fn finish(self, dating: Dating, whole_from: u64, now_ms: u64) -> ReplicaHistory {
+    pub fn finish(mut self, dating: Dating, whole_from: u64, now_ms: u64) -> ReplicaHistory {
         let mut versions = Vec::from_iter(self.paths.into_values().flatten());
-        for record in versions.iter_mut().map(|version| &mut version.listed.record) {
+        for ListedRecord { path, record, .. } in
+            versions.iter_mut().map(|version| &mut version.listed)
+        {
+            let end = if record.fate == Fate::Current { NOW } else { record.until_ms };
+            self.attributes.add_version(path, record.since_ms..end, &record.seen);
             record.since_ms = dating.time_of(record.since_ms);
             if record.fate != Fate::Current {
                 record.until_ms = dating.time_of(record.until_ms);
             }
         }
-        ReplicaHistory { now_ms, versions, dating, whole_from, listed_from: self.listed_from }
+        ReplicaHistory {
+            now_ms,
+            versions,
+            attributes: self.attributes,
+            dating,
+            whole_from,
+            listed_from: self.listed_from,
+        }
     }
 }

@@ -10,7 +10,6 @@ use kith_mesh::NodeId;
 use kith_mesh::access::ReplicaKeys;
 use kith_pieces::sha256::{Method, digests};
 
-use super::FORMAT;
 use super::archive::Archive;
 use super::cipher::{KeyId, Sealer, StorageKey};
 use super::code::{RecoveryCode, anchor_of};
@@ -28,11 +27,13 @@ use super::protocol::{
     ReplicaSummary, binding,
 };
 use super::record::{
-    Condition, ITEMS_MAX, LogHead, LogRecord, PathChange, RecordContent, RecordHeader,
+    AttributeChange, Condition, ITEMS_MAX, LogHead, LogRecord, PathChange, RecordContent,
+    RecordHeader, Recorder,
 };
 use super::recovery::RecoveryError;
 pub use super::upload::Skipped;
 use super::upload::Upload;
+use super::{FORMAT, RecentObjects};
 use crate::FolderKey;
 use crate::entry::Content;
 use crate::event::FileState;
@@ -46,8 +47,8 @@ pub trait LocalFiles {
         None
     }
 
-    /// The list of a content, if it is known without reading a file.
-    fn known_list(&self, _content: &Content) -> Option<Vec<u8>> {
+    /// What jobs keep for later ones.
+    fn recent(&self) -> Option<&RecentObjects> {
         None
     }
 
@@ -113,6 +114,8 @@ pub enum Task {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Draft {
     pub changes: Vec<PathChange>,
+    pub recorder: Option<Recorder>,
+    pub attributes: Vec<AttributeChange>,
     /// The end of the log, which the record continues.
     pub position: LogPosition,
     /// The first record that is needed for the whole folder.
@@ -187,6 +190,8 @@ impl ReplicaJob {
         );
         log.copy = copy;
         let ciphers = &mut log.ciphers;
+        let empty = RecentObjects::default();
+        let recent = files.recent().unwrap_or(&empty);
         match &self.task {
             Task::Read { from, seen, with_history, audits, code } => {
                 match code.map(|code| Archive::open(replica, &code)) {
@@ -200,11 +205,13 @@ impl ReplicaJob {
             }
             Task::Append(draft) => self.append(replica, log, draft, device, Sealer::new(seed)),
             Task::Upload(wanted) => {
-                Upload::run(replica, ciphers, files, Sealer::new(seed), wanted).map(Done::Uploaded)
+                Upload::run(replica, ciphers, (files, recent), Sealer::new(seed), wanted)
+                    .map(Done::Uploaded)
             }
-            Task::Fetch { parts, .. } => fetch(Download { replica, ciphers, files }, parts),
+            Task::Fetch { parts, .. } => fetch(Download { replica, ciphers, files, recent }, parts),
+            // Only what the replica sends now says something about it.
             Task::Check { contents, sample } => {
-                check(Download { replica, ciphers, files }, contents, sample)
+                check(Download { replica, ciphers, files, recent: &empty }, contents, sample)
             }
             Task::History(scope, now_ms) => history(replica, log, scope, *now_ms),
             Task::Scrub(from) => match replica.call(ReplicaRequest::Scrub(*from))? {
@@ -256,7 +263,12 @@ impl ReplicaJob {
         };
         keyring.keys.insert(key.id(), key);
         let writers = SecretKey::of_folder(&self.key);
-        let mut content = RecordContent { digest: draft.digest, ..RecordContent::default() };
+        let mut content = RecordContent {
+            digest: draft.digest,
+            recorder: draft.recorder.clone(),
+            attributes: List::first_of(draft.attributes.iter().cloned()),
+            ..RecordContent::default()
+        };
         let mut header = RecordHeader {
             format: FORMAT,
             folder: self.key.id(),

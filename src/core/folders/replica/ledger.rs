@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::cipher::KeyId;
-use super::record::{Condition, StoredEntry};
+use super::record::{Condition, RecordContent, Recorder, StoredEntry};
 use super::{decode, encode};
 use crate::PATHS_MAX;
+use crate::attributes::{Attributes, parent};
 use crate::entry::Content;
 use crate::index::{FolderPath, digest_of};
 use crate::packed::PackedMap;
@@ -30,6 +31,9 @@ pub struct Slot {
 #[derive(Debug, Default)]
 pub struct Ledger {
     slots: PackedMap,
+    /// The attributes of paths, each after the number of the record that has set them.
+    attributes: PackedMap,
+    pub recorder: Option<Recorder>,
     /// The key of each content, by the beginning of its hash. Replaced content stays listed, because it may have moved.
     keys: BTreeMap<[u8; 8], KeyId>,
     /// Number of records and states since the base.
@@ -56,6 +60,10 @@ fn slot_of(value: &[u8]) -> Slot {
     decode(value).expect("the ledger has encoded it")
 }
 
+fn attributes_of(value: &[u8]) -> (u64, Attributes) {
+    decode(value).expect("the ledger has encoded them")
+}
+
 impl Ledger {
     pub fn get(&self, path: &str) -> Option<Slot> {
         self.slots.get(path).map(slot_of)
@@ -75,6 +83,47 @@ impl Ledger {
         self.slots
             .starting_with(&format!("{path}/"))
             .any(|item| slot_of(item.value).stored.entry.kind.is_live())
+    }
+
+    /// The attributes that a path has of its own.
+    pub fn attributes(&self, path: &str) -> Option<Attributes> {
+        self.attributes.get(path).map(|value| attributes_of(value).1)
+    }
+
+    /// Those of all paths from this one on, each with the number of its record.
+    pub fn attributes_from(
+        &self,
+        first: &str,
+    ) -> impl Iterator<Item = (String, (u64, Attributes))> {
+        self.attributes.iter_from(first).map(|item| (item.path(), attributes_of(item.value)))
+    }
+
+    /// The paths at and below this one that have attributes of their own.
+    pub fn attributed_within(&self, directory: &str) -> impl Iterator<Item = String> {
+        self.attributes.within(directory).map(|(path, _)| path)
+    }
+
+    /// Whether attributes belong to something that exists. They outlast a deletion, so that a
+    /// restore finds them, and go with the next checkpoint.
+    pub fn has_use_for(&self, path: &str, attributes: &Attributes) -> bool {
+        let path = parent(path).filter(|_| attributes.is_special()).unwrap_or(path);
+        path.is_empty()
+            || self.get(path).is_some_and(|slot| slot.stored.entry.kind.is_live())
+            || self.has_below(path)
+    }
+
+    /// Follows the attributes in a record.
+    pub fn set_attributes(&mut self, number: u64, content: &RecordContent) {
+        self.recorder = content.recorder.clone().or(self.recorder.take());
+        for (path, attributes) in content.attributes.iter() {
+            self.statements += 1;
+            self.attributes.remove(path);
+            if let Some(attributes) =
+                attributes.as_ref().filter(|_| self.attributes.len() < 2 * PATHS_MAX)
+            {
+                self.attributes.insert(path, &encode(&(number, attributes)));
+            }
+        }
     }
 
     pub fn key_of(&self, content: &Content) -> Option<KeyId> {
@@ -147,7 +196,12 @@ impl Ledger {
         }
         self.keys = keys;
         self.lost = lost;
-        self.statements = self.slots.len();
+        let expired = self.attributes_from("").filter(|(_, (number, _))| *number < base);
+        for path in Vec::from_iter(expired.map(|(path, _)| path)) {
+            self.attributes.remove(&path);
+            dropped.push(path.into());
+        }
+        self.statements = self.slots.len() + self.attributes.len();
         if self.replaced.take_if(|(_, last)| *last < base).is_some() {
             self.replaced_bytes = 0;
         }
@@ -166,7 +220,7 @@ impl Ledger {
     /// Whether all states should be repeated, so that the records so far can expire.
     pub fn needs_checkpoint(&self, now_ms: u64, keep_s: u64) -> bool {
         let wait_ms = keep_s.saturating_mul(1_000) / CHECKPOINT_SHARE;
-        self.statements > 2 * self.slots.len() + REPEATS_MAX
+        self.statements > 2 * (self.slots.len() + self.attributes.len()) + REPEATS_MAX
             || self.replaced.is_some_and(|(since_ms, _)| since_ms.abs_diff(now_ms) >= wait_ms)
     }
 }

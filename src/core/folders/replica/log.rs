@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kith_mesh::NodeId;
 
-use super::cipher::{Cipher, KeyId, ObjectName, StorageKey, Unsealer};
+use super::cipher::{Cipher, KeyId, ObjectName, StorageKey, Unsealer, chunked_id};
 use super::code::{Anchor, RecoveryCode, anchor_of};
 use super::keys::{PublicKey, SecretKey};
 use super::log_copy::LogCopy;
@@ -75,8 +75,12 @@ impl Ciphers {
     }
 
     pub fn get(&mut self, id: &KeyId) -> Option<&Cipher> {
-        let (key, folder) = self.keyring.keys.get(id).zip(self.keyring.folder)?;
-        Some(self.derived.entry(*id).or_insert_with(|| Cipher::new(key, folder)))
+        let Keyring { keys, folder, .. } = &self.keyring;
+        let (key, folder) = keys.get(id).or_else(|| keys.get(&chunked_id(*id))).zip(*folder)?;
+        Some(self.derived.entry(*id).or_insert_with(|| {
+            let cipher = Cipher::new(key, folder);
+            if keys.contains_key(id) { cipher } else { cipher.chunked() }
+        }))
     }
 
     /// The roots that a record with these changes must name. None if a key is unknown.

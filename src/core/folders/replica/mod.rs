@@ -3,7 +3,8 @@
 //! A replica keeps encrypted objects, and one log of signed records that says which entry each path has. It never compares
 //! versions: a member reads the log to its end, settles conflicts on its own disk, and appends the result.
 //!
-//! - The format (docs/internals/replica-format.md): [`cipher`], [`keys`], [`record`], [`code`] and [`packs`].
+//! - The format (docs/internals/replica-format.md): [`cipher`], `chunks`, [`keys`], [`record`],
+//!   [`code`] and [`packs`].
 //! - The replica: [`host`] answers the requests of [`protocol`] from its `stock`. `upkeep` repairs
 //!   that, and deletes only with a `census`.
 //! - A member: `folder::replicas` decides, and each [`job`] is one conversation, with `log`, `upload`, `download` and
@@ -12,10 +13,13 @@
 //! Jobs and the host block, but only on traits, so the simulator runs them as they are.
 
 pub mod archive;
+pub(super) mod attribute_history;
 mod census;
+mod chunks;
 pub mod cipher;
 pub mod code;
 mod contents;
+mod cutting;
 pub mod dating;
 mod download;
 mod fullness;
@@ -33,6 +37,7 @@ mod pack_file;
 pub mod packs;
 mod parity;
 pub mod protocol;
+mod recent;
 pub mod record;
 pub mod recovery;
 pub mod status;
@@ -49,8 +54,10 @@ use serde::de::DeserializeOwned;
 
 pub use self::log::{Keyring, LogPosition};
 pub use self::parity::SECTOR;
+pub use self::recent::RecentObjects;
 
-pub const FORMAT: u8 = 1;
+/// The format of new records. Those of format 1 stay in the log beside them.
+pub const FORMAT: u8 = 2;
 
 /// The postcard encoding of a value.
 pub fn encode(value: &impl Serialize) -> Vec<u8> {

@@ -17,8 +17,8 @@ pub const MESSAGE_BYTES_MAX: usize = SEALED_BYTES_MAX + (3 << 20);
 pub const GREETING_BYTES_MAX: usize = 1_024;
 /// Once a page of records has this many bytes, no more are added.
 pub(super) const PAGE_BYTES: usize = 256 << 10;
-/// Maximum number of pieces of a file.
-const CHILDREN_MAX: usize = 65_536;
+/// Maximum number of chunks of a file.
+pub(super) const CHILDREN_MAX: usize = 65_536;
 const PURPOSE: &str = "replica-greeting";
 
 /// The first message. It has no answer; if it gives no right, each request is refused.
@@ -86,11 +86,11 @@ impl Greeting {
     }
 }
 
-/// An encrypted piece, or list of pieces.
+/// An encrypted chunk, or the root of a file with several pieces.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Object {
     pub name: ObjectName,
-    /// For a list, the names of the pieces. The replica keeps them as long as the list.
+    /// For a root, the names of the chunks. The replica keeps them as long as the root.
     pub children: List<ObjectName, CHILDREN_MAX>,
     pub sealed: Blob<SEALED_BYTES_MAX>,
 }

@@ -2,6 +2,7 @@
 
 use kith_base::wire::bounded::{Blob, List, Text};
 use kith_mesh::NodeId;
+use kith_mesh::record::LABEL_BYTES_MAX;
 use kith_pieces::names::{PATH_BYTES_MAX, check_path};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -10,6 +11,7 @@ use super::cipher::{Cipher, KeyId, ObjectName, Sealer, StorageKey, Unsealer};
 use super::keys::{KeyGrant, PublicKey, SecretKey, Signature, is_signed};
 use super::{FORMAT, decode, encode};
 use crate::FolderId;
+use crate::attributes::Attributes;
 use crate::entry::{Content, Entry};
 
 /// Maximum length of each list in a record.
@@ -19,6 +21,8 @@ pub const RECORD_BYTES_MAX: usize = 4 << 20;
 const BODY_BYTES_MAX: usize = RECORD_BYTES_MAX / 2;
 /// Once the changes of a record have this many bytes, no more are added.
 pub const CHANGES_BYTES: usize = BODY_BYTES_MAX / 2;
+/// The same for its attributes. Those of one path can take the rest of the body.
+pub const ATTRIBUTES_BYTES: usize = BODY_BYTES_MAX / 4;
 const PURPOSE: &str = "replica-record";
 
 /// Whether the replica had all of a writer's index after its record with this digest.
@@ -46,7 +50,7 @@ impl LogHead {
 /// The part of a record that the replica can read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordHeader {
-    /// [`FORMAT`].
+    /// From 1 to [`FORMAT`].
     pub format: u8,
     pub folder: FolderId,
     /// The log that this record continues.
@@ -84,7 +88,21 @@ pub struct RecordContent {
     pub changes: List<PathChange, ITEMS_MAX>,
     /// The digest of the writer's index, which tells other members how far it has come.
     pub digest: u64,
+    /// The device whose attributes the replica keeps, if this record says so. Format 1 ends before this.
+    pub recorder: Option<Recorder>,
+    pub attributes: List<AttributeChange, ITEMS_MAX>,
 }
+
+/// The one device that records attributes. The owners and modes on other members are their own
+/// business, so attributes never conflict.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Recorder {
+    pub id: NodeId,
+    pub name: Text<LABEL_BYTES_MAX>,
+}
+
+/// A path, which may be the root, and its new attributes; none if it has none of its own any more.
+pub type AttributeChange = (Text<PATH_BYTES_MAX>, Option<Attributes>);
 
 /// A path and its new state.
 pub type PathChange = (Text<PATH_BYTES_MAX>, StoredEntry);
@@ -159,19 +177,28 @@ impl LogRecord {
         let hash = self.head().last;
         let mut signed =
             [&self.header.writers, &self.header.device].into_iter().zip(&self.signatures);
-        self.header.format == FORMAT
+        (1..=FORMAT).contains(&self.header.format)
             && self.header.base <= self.number()
             && signed.all(|(key, signature)| is_signed(key, PURPOSE, &hash, signature))
     }
 
     /// Decrypts the body. None if that fails, or a change is invalid.
     pub fn open(&self, cipher: &Cipher, unsealer: &mut Unsealer) -> Option<RecordContent> {
-        let content: RecordContent =
-            decode(&unsealer.open(cipher, &encode(&self.header), &self.body)?)?;
-        let is_valid = content
-            .changes
-            .iter()
-            .all(|(path, stored)| check_path(path).is_ok() && stored.entry.is_valid());
+        let mut plain = unsealer.open(cipher, &encode(&self.header), &self.body)?;
+        if self.header.format == 1 {
+            plain.extend(encode(&(None::<Recorder>, Vec::<AttributeChange>::new())));
+        }
+        let content: RecordContent = decode(&plain)?;
+        let is_change =
+            |(path, stored): &PathChange| check_path(path).is_ok() && stored.entry.is_valid();
+        let are_attributes = |(path, attributes): &AttributeChange| {
+            let is_root =
+                path.is_empty() && attributes.as_ref().is_none_or(Attributes::is_directory);
+            (is_root || check_path(path).is_ok())
+                && attributes.as_ref().is_none_or(Attributes::is_valid)
+        };
+        let is_valid =
+            content.changes.iter().all(is_change) && content.attributes.iter().all(are_attributes);
         is_valid.then_some(content)
     }
 }

@@ -2,6 +2,7 @@
 
 use sha2::{Digest, Sha256};
 
+use super::RecentObjects;
 use super::download::{Download, StoredPart};
 use super::job::LocalFiles;
 use super::ledger::{Ledger, Slot};
@@ -9,9 +10,10 @@ use super::log::LogReader;
 use super::protocol::{Denial, ReplicaConversation, ReplicaError};
 use super::record::is_finished;
 use super::record::{Condition, StoredEntry};
+use crate::attributes::{Attributes, Twins, WantedAttributes};
 use crate::conflict_path;
 use crate::entry::{Entry, Kind};
-use crate::index::FolderPath;
+use crate::index::{FolderPath, Seen};
 use crate::layout::Part;
 
 /// Number of paths and pieces that are planned at once.
@@ -67,6 +69,11 @@ pub trait RecoveryTarget {
     /// Looks at a path before it is fetched.
     fn present(&mut self, _path: &str, _entry: &Entry) -> Present {
         Present::Pieces(Vec::new())
+    }
+
+    /// Makes a path another name of a file that it has taken. If it returns false, the path is fetched.
+    fn link(&mut self, _path: &str, _entry: &Entry, _twin: &str) -> bool {
+        false
     }
 
     /// Takes a piece of a file, in order, or a path without content as an empty piece 0. `bytes` is none if the piece is
@@ -126,9 +133,13 @@ impl Recovery {
             has_changes |= !record.content.changes.is_empty();
             self.is_finished = is_finished(record.content.digest);
             self.was_ever_finished |= has_changes && self.is_finished;
-            if !record.content.changes.is_empty() || self.changed_ms == 0 {
+            if !record.content.changes.is_empty()
+                || self.changed_ms == 0
+                || !record.content.attributes.is_empty()
+            {
                 self.changed_ms = record.at_ms;
             }
+            self.ledger.set_attributes(record.number, &record.content);
             for (path, mut stored) in record.content.changes.into_vec() {
                 if stored.condition == Condition::Sound && removed.contains(&record.signer) {
                     stored.condition = Condition::Unvouched;
@@ -160,6 +171,36 @@ impl Recovery {
             .map(|(path, _)| path)
     }
 
+    /// The attributes of the wanted paths and of all directories but the root. Each directory comes
+    /// after what is in it, because it may be closed to its owner, and its time changes with its names.
+    pub fn attributes(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> impl Iterator<Item = WantedAttributes> {
+        let ledger = &self.ledger;
+        let wanted = |path: FolderPath, attributes, version| WantedAttributes {
+            path,
+            attributes,
+            version,
+            twin: None,
+        };
+        let others = ledger.attributes_from("").filter(|(path, (_, own))| {
+            (own.is_directory() || own.is_special() && is_wanted(path))
+                && !path.is_empty()
+                && ledger.has_use_for(path, own)
+        });
+        let others = Vec::from_iter(others.map(|(path, (_, own))| wanted(path.into(), own, None)));
+        let files = self.paths().filter_map(move |(path, StoredEntry { entry, .. })| {
+            let attributes = attributes_of(ledger, &path, &entry).filter(|_| is_wanted(&path))?;
+            Some(wanted(path, attributes, Some(Seen::of(&entry))))
+        });
+        files.chain(others.into_iter().rev())
+    }
+
+    pub fn attributes_of_root(&self) -> Option<Attributes> {
+        self.ledger.attributes("")
+    }
+
     /// Fetches the wanted paths. Content that is marked as lost may have come back, so it is tried.
     pub fn write(
         &mut self,
@@ -167,42 +208,76 @@ impl Recovery {
         target: &mut dyn RecoveryTarget,
         is_wanted: impl Fn(&str) -> bool,
     ) -> Result<(), ReplicaError> {
-        let mut download = Download { replica, ciphers: &mut self.log.ciphers, files: &NoFiles };
-        let mut paths = paths(&self.ledger).filter(|(path, _)| is_wanted(path)).peekable();
-        let mut goes_on = true;
-        while goes_on && paths.peek().is_some() {
-            let mut files = Vec::new();
-            let mut owners = Vec::new();
-            let mut parts = Vec::new();
-            while parts.len() < PLANNED_MAX
-                && let Some((path, stored)) = paths.next()
-            {
-                let Present::Pieces(present) = target.present(&path, &stored.entry) else {
-                    continue;
-                };
-                let Some(content) = stored.entry.kind.content().filter(|content| content.bytes > 0)
-                else {
-                    if !target.put(&path, &stored.entry, 0, Some(&[])) {
-                        return Ok(());
-                    }
-                    continue;
-                };
-                let list = StoredPart { key: stored.key, content, part: Part::List };
-                for piece in first_needed(&mut download, list, &present)?..content.pieces() {
-                    parts.push(StoredPart { part: Part::Piece(piece), ..list });
-                    owners.push((files.len(), piece));
-                }
-                files.push((path, stored.entry));
+        let Recovery { log, ledger, .. } = self;
+        let recent = &RecentObjects::default();
+        let mut download = Download { replica, ciphers: &mut log.ciphers, files: &NoFiles, recent };
+        let mut twins = Twins::default();
+        let mut links = Vec::new();
+        let firsts = paths(ledger).filter(|(path, stored)| {
+            if !is_wanted(path) {
+                return false;
             }
-            download.parts(&parts, &mut |at, bytes| {
-                let (file, piece) = owners[at];
-                let (path, entry) = &files[file];
-                goes_on = target.put(path, entry, piece, bytes.as_deref().ok());
-                goes_on
-            })?;
+            let own = ledger.attributes(path);
+            let twin = own.and_then(|own| twins.of(path, &own, &Seen::of(&stored.entry)));
+            twin.map(|twin| links.push((path.clone(), stored.clone(), twin))).is_none()
+        });
+        if fetch(&mut download, target, firsts)? {
+            links.retain(|(path, stored, twin)| !target.link(path, &stored.entry, twin));
+            fetch(
+                &mut download,
+                target,
+                links.into_iter().map(|(path, stored, _)| (path, stored)),
+            )?;
         }
         Ok(())
     }
+}
+
+fn attributes_of(ledger: &Ledger, path: &str, entry: &Entry) -> Option<Attributes> {
+    let of_file = || Attributes::of_file(path, &entry.kind, |path| ledger.attributes(path));
+    entry.kind.has_content().then(of_file)?
+}
+
+/// Hands paths to the target. Returns whether it goes on.
+fn fetch(
+    download: &mut Download,
+    target: &mut dyn RecoveryTarget,
+    paths: impl Iterator<Item = (FolderPath, StoredEntry)>,
+) -> Result<bool, ReplicaError> {
+    let mut paths = paths.peekable();
+    let mut goes_on = true;
+    while goes_on && paths.peek().is_some() {
+        let mut files = Vec::new();
+        let mut owners = Vec::new();
+        let mut parts = Vec::new();
+        while parts.len() < PLANNED_MAX
+            && let Some((path, stored)) = paths.next()
+        {
+            let Present::Pieces(present) = target.present(&path, &stored.entry) else {
+                continue;
+            };
+            let Some(content) = stored.entry.kind.content().filter(|content| content.bytes > 0)
+            else {
+                if !target.put(&path, &stored.entry, 0, Some(&[])) {
+                    return Ok(false);
+                }
+                continue;
+            };
+            let list = StoredPart { key: stored.key, content, part: Part::List };
+            for piece in first_needed(download, list, &present)?..content.pieces() {
+                parts.push(StoredPart { part: Part::Piece(piece), ..list });
+                owners.push((files.len(), piece));
+            }
+            files.push((path, stored.entry));
+        }
+        download.parts(&parts, &mut |at, bytes| {
+            let (file, piece) = owners[at];
+            let (path, entry) = &files[file];
+            goes_on = target.put(path, entry, piece, bytes.as_deref().ok());
+            goes_on
+        })?;
+    }
+    Ok(goes_on)
 }
 
 /// The first piece that is not present. The last one is always fetched, which completes the file.

@@ -89,7 +89,7 @@ impl Stock {
             .map_or(0, |(_, dated)| dated.record.header.base)
     }
 
-    /// The pieces of a list, and none for a piece. None if the object is not there.
+    /// The chunks of a root, and none for a chunk. None if the object is not there.
     pub fn children(&mut self, name: &ObjectName) -> Option<Vec<ObjectName>> {
         match self.data.items.get(name)? {
             at if at.has_children => Some(self.data.get(name)?.children),

@@ -1,10 +1,13 @@
 //! Sends a replica the content that it lacks. No record names that content yet, so an interruption changes nothing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use kith_base::wire::bounded::{Blob, List};
 
-use super::cipher::{Cipher, KeyId, ObjectKind, ObjectName, Sealer};
+use super::RecentObjects;
+use super::chunks::Table;
+use super::cipher::{Cipher, KeyId, ObjectName, Sealer, chunked_id};
+use super::cutting::{Cutting, READ_AT_ONCE};
 use super::download::bundles;
 use super::job::LocalFiles;
 use super::log::Ciphers;
@@ -13,11 +16,14 @@ use super::protocol::{Object, ReplicaConversation, ReplicaError, ReplicaRequest,
 use crate::event::FileState;
 use crate::layout::Part;
 
-/// At most this many pieces and bytes are read and hashed together.
-const READ_AT_ONCE: (usize, u32) = (32, 2 << 20);
 /// A request is sent once its objects have this many bytes.
 const PUT_BYTES: usize = 128 << 10;
 const UNANSWERED_MAX: usize = 128;
+/// The replica is asked which chunks it lacks once they have this many bytes.
+const QUESTION_BYTES: usize = 2 << 20;
+/// Number of such questions that stay open. The chunks of one are on their way while the next is
+/// answered.
+const QUESTIONS_AHEAD: usize = 2;
 
 /// Why a file was not uploaded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,25 +34,37 @@ pub enum Skipped {
     NoRoom,
 }
 
-/// An object to upload.
-struct Planned {
+/// An object before it is encrypted.
+struct Plain {
     /// The index of its file.
     file: usize,
-    part: Part,
-    hash: [u8; 32],
     name: ObjectName,
     children: Vec<ObjectName>,
+    text: Vec<u8>,
+}
+
+fn bytes_of<'a>(objects: impl IntoIterator<Item = &'a Plain>) -> usize {
+    objects.into_iter().map(|object| object.text.len()).sum()
+}
+
+/// The most that so many bytes take on the replica, with their padding.
+fn stored_bytes(plain: u64) -> u64 {
+    plain + plain / 16
 }
 
 pub(super) struct Upload<'a> {
     replica: &'a mut dyn ReplicaConversation,
     disk: &'a dyn LocalFiles,
+    recent: &'a RecentObjects,
     sealer: Sealer,
-    cipher: Cipher,
+    cipher: &'a Cipher,
     files: &'a [(FileState, Option<KeyId>)],
     results: Vec<Result<KeyId, Skipped>>,
     room: u64,
     sent: BTreeSet<ObjectName>,
+    /// Objects that the replica may have: those for the next question, and those of the open ones.
+    unasked: Vec<Plain>,
+    asked: VecDeque<Vec<Plain>>,
     unsent: Vec<Object>,
     unanswered: usize,
 }
@@ -57,183 +75,197 @@ impl Upload<'_> {
     pub fn run(
         replica: &mut dyn ReplicaConversation,
         ciphers: &mut Ciphers,
-        disk: &dyn LocalFiles,
+        (disk, recent): (&dyn LocalFiles, &RecentObjects),
         sealer: Sealer,
         files: &[(FileState, Option<KeyId>)],
     ) -> Result<Vec<Result<KeyId, Skipped>>, ReplicaError> {
         let current = ciphers.keyring.current().ok_or(ReplicaError::Locked)?;
-        let cipher = ciphers.get(&current).ok_or(ReplicaError::Locked)?.clone();
-        let mut names = Vec::new();
-        let mut plans = Vec::new();
-        for (at, (file, known)) in files.iter().enumerate() {
-            names.push(
-                ciphers
-                    .get(&known.unwrap_or(current))
-                    .ok_or(ReplicaError::Locked)?
-                    .root(&file.content),
-            );
-            // Asking for the pieces of new content at once saves a round trip.
-            plans.push(known.is_none().then(|| plan(at, file, &cipher, disk)).flatten());
-        }
-        names.extend(plans.iter().flatten().flatten().flat_map(|object| &object.children));
+        let cipher = &ciphers.get(&chunked_id(current)).ok_or(ReplicaError::Locked)?.clone();
+        let is_long = |at: &usize| files[*at].0.content.pieces() > 1;
+        let new_key = |at: usize| if is_long(&at) { chunked_id(current) } else { current };
+        let key = |at: usize| files[at].1.unwrap_or(new_key(at));
+        let roots =
+            (0..files.len()).map(|at| Some(ciphers.get(&key(at))?.root(&files[at].0.content)));
+        let roots: Vec<_> = roots.collect::<Option<_>>().ok_or(ReplicaError::Locked)?;
         replica.send(ReplicaRequest::Summary)?;
-        replica.send_has(&names)?;
+        replica.send_has(&roots)?;
         let room = replica.receive_summary()?.room;
-        let has = replica.receive_has(&names)?;
-        let results = vec![Ok(current); files.len()];
+        let has = replica.receive_has(&roots)?;
+        let results = (0..files.len()).map(|at| Ok(if has[at] { key(at) } else { new_key(at) }));
         let mut upload = Upload {
             replica,
             disk,
+            recent,
             sealer,
             cipher,
             files,
-            results,
+            results: results.collect(),
             room,
             sent: BTreeSet::new(),
+            unasked: Vec::new(),
+            asked: VecDeque::new(),
             unsent: Vec::new(),
             unanswered: 0,
         };
-        upload.note_stored(&names, &has);
-        let mut objects = Vec::new();
-        for (at, planned) in plans.into_iter().enumerate() {
-            if has[at] {
-                upload.results[at] = Ok(files[at].1.unwrap_or(current));
-            } else {
-                objects.extend(upload.missing(at, planned)?);
-            }
+        let (long, short): (Vec<_>, Vec<_>) =
+            (0..files.len()).filter(|at| !has[*at]).partition(is_long);
+        for bundle in bundles(&short, |at| files[*at].0.content.bytes as u32, READ_AT_ONCE) {
+            upload.send_short(bundle)?;
         }
-        for bundle in bundles(
-            &objects,
-            |object| files[object.file].0.content.part_bytes(object.part),
-            READ_AT_ONCE,
-        ) {
-            upload.send(bundle)?;
-        }
+        long.into_iter().try_for_each(|at| upload.send_long(at))?;
+        upload.finish()?;
         if upload.results.contains(&Err(Skipped::NoRoom)) {
             // An empty request tells the replica that it is full.
             upload.replica.send(ReplicaRequest::Put(List::default()))?;
             upload.unanswered += 1;
+            upload.finish()?;
         }
-        upload.flush(0)?;
         Ok(upload.results)
     }
 
-    fn note_stored(&mut self, names: &[ObjectName], has: &[bool]) {
-        self.sent.extend(names.iter().zip(has).filter(|(_, has)| **has).map(|(name, _)| *name));
-    }
-
-    /// The objects of a file that the replica lacks.
-    fn missing(
-        &mut self,
-        at: usize,
-        mut planned: Option<Vec<Planned>>,
-    ) -> Result<Vec<Planned>, ReplicaError> {
-        let file = &self.files[at].0;
-        if planned.is_none() {
-            planned = plan(at, file, &self.cipher, self.disk);
-            let pieces =
-                Vec::from_iter(planned.iter().flatten().flat_map(|object| object.children.clone()));
-            let has = self.replica.has(&pieces)?;
-            self.note_stored(&pieces, &has);
-        }
-        let Some(mut objects) = planned else {
-            self.results[at] = Err(Skipped::Unreadable);
-            return Ok(Vec::new());
-        };
-        objects.retain(|object| !self.sent.contains(&object.name));
-        // The beginning of a file that does not fit would use up the room of all others.
-        let bytes: u64 =
-            objects.iter().map(|object| u64::from(file.content.part_bytes(object.part))).sum();
-        if objects.len() > 1 && bytes + bytes / 16 > self.room {
-            self.results[at] = Err(Skipped::NoRoom);
-        }
-        Ok(objects)
-    }
-
-    fn send(&mut self, bundle: &[Planned]) -> Result<(), ReplicaError> {
-        let due = Vec::from_iter(bundle.iter().filter(|object| self.results[object.file].is_ok()));
-        let texts = Vec::from_iter(due.iter().map(|object| {
-            self.disk.read(&self.files[object.file].0, object.part).unwrap_or_default()
-        }));
-        let hashes = Vec::from_iter(due.iter().map(|object| object.hash));
+    /// Sends files that have one piece.
+    fn send_short(&mut self, bundle: &[usize]) -> Result<(), ReplicaError> {
+        let files = Vec::from_iter(bundle.iter().map(|at| &self.files[*at].0));
+        let texts = Vec::from_iter(
+            files.iter().map(|file| self.disk.read(file, Part::Piece(0)).unwrap_or_default()),
+        );
+        let hashes = Vec::from_iter(files.iter().map(|file| file.content.hash));
         let matching =
             self.disk.have_hashes(&Vec::from_iter(texts.iter().map(Vec::as_slice)), &hashes);
-        for ((object, text), matches) in due.into_iter().zip(&texts).zip(matching) {
-            if self.sent.contains(&object.name) || self.results[object.file].is_err() {
-                continue;
+        for ((&file, text), matches) in bundle.iter().zip(texts).zip(matching) {
+            let name = self.cipher.root(&self.files[file].0.content);
+            if matches || self.sent.contains(&name) {
+                self.put(Plain { file, name, children: Vec::new(), text })?;
+            } else {
+                self.results[file] = Err(Skipped::Unreadable);
             }
-            if !matches {
-                self.results[object.file] = Err(Skipped::Unreadable);
-                continue;
+        }
+        self.receive_until(QUESTIONS_AHEAD, UNANSWERED_MAX)
+    }
+
+    /// Sends the chunks of a file that the replica lacks, and then its table.
+    fn send_long(&mut self, at: usize) -> Result<(), ReplicaError> {
+        let file = &self.files[at].0;
+        self.check_room(at)?;
+        let mut cutting = Cutting::new(self.cipher, self.disk, file);
+        while self.results[at].is_ok() {
+            let Some(chunks) = cutting.next_chunks() else { break };
+            for (name, text) in chunks {
+                self.offer(Plain { file: at, name, children: Vec::new(), text })?;
             }
-            let sealed = self.sealer.seal(&self.cipher, &object.name, text);
-            let bytes = ITEM_HEADER_BYTES + size_of_val(&*object.children) + sealed.len();
-            let Some(room) = self.room.checked_sub(bytes as u64) else {
-                self.results[object.file] = Err(Skipped::NoRoom);
-                continue;
-            };
-            self.room = room;
-            self.sent.insert(object.name);
-            let sealed = Blob::new(sealed).expect("the longest piece fits");
-            self.unsent.push(Object {
-                name: object.name,
-                children: List::first_of(object.children.clone()),
-                sealed,
-            });
-            if self.unsent.iter().map(|object| object.sealed.len()).sum::<usize>() >= PUT_BYTES {
-                self.flush(UNANSWERED_MAX)?;
-            }
+        }
+        let Some(table) = cutting.finish() else {
+            self.results[at] = self.results[at].and(Err(Skipped::Unreadable));
+            return Ok(());
+        };
+        let children = distinct_chunks(&table).into_keys().collect();
+        let name = self.cipher.root(&file.content);
+        self.offer(Plain { file: at, name, children, text: table.write() })
+    }
+
+    /// Skips a file that does not fit, because its beginning would use up the room of all others.
+    fn check_room(&mut self, at: usize) -> Result<(), ReplicaError> {
+        let file = &self.files[at].0;
+        let waiting = bytes_of(self.asked.iter().flatten().chain(&self.unasked)) as u64;
+        if stored_bytes(file.content.bytes + waiting) <= self.room {
+            return Ok(());
+        }
+        // The replica may have most of it. The table is kept, because this is tried again and again.
+        let root = self.cipher.root(&file.content);
+        let known = self.recent.get(&root);
+        let known = known.and_then(|root| Table::read(self.cipher, &file.content, &root));
+        let Some(table) = known.or_else(|| Cutting::new(self.cipher, self.disk, file).table())
+        else {
+            self.results[at] = Err(Skipped::Unreadable);
+            return Ok(());
+        };
+        self.recent.add(root, table.write().into());
+        self.finish()?;
+        let (names, lengths): (Vec<_>, Vec<_>) = distinct_chunks(&table).into_iter().unzip();
+        let lacking = lengths.into_iter().zip(self.replica.has(&names)?).filter(|(_, has)| !has);
+        if stored_bytes(lacking.map(|(bytes, _)| u64::from(bytes)).sum()) > self.room {
+            self.results[at] = Err(Skipped::NoRoom);
         }
         Ok(())
     }
 
-    /// Sends the collected objects, and waits until at most so many requests are unanswered.
-    fn flush(&mut self, unanswered_max: usize) -> Result<(), ReplicaError> {
+    /// Sends an object unless the replica says that it has it.
+    fn offer(&mut self, object: Plain) -> Result<(), ReplicaError> {
+        self.unasked.push(object);
+        if bytes_of(&self.unasked) >= QUESTION_BYTES {
+            self.ask()?;
+            self.receive_until(QUESTIONS_AHEAD, UNANSWERED_MAX)?;
+        }
+        Ok(())
+    }
+
+    fn ask(&mut self) -> Result<(), ReplicaError> {
+        if !self.unasked.is_empty() {
+            let names = List::new(self.unasked.iter().map(|object| object.name).collect());
+            self.replica
+                .send(ReplicaRequest::Has(names.expect("a long file fills a part of it")))?;
+            self.asked.push_back(std::mem::take(&mut self.unasked));
+        }
+        Ok(())
+    }
+
+    fn put(&mut self, Plain { file, name, children, text }: Plain) -> Result<(), ReplicaError> {
+        if self.sent.contains(&name) || self.results[file].is_err() {
+            return Ok(());
+        }
+        let sealed = self.sealer.seal(self.cipher, &name, &text);
+        let bytes = ITEM_HEADER_BYTES + size_of_val(&*children) + sealed.len();
+        let Some(room) = self.room.checked_sub(bytes as u64) else {
+            self.results[file] = Err(Skipped::NoRoom);
+            return Ok(());
+        };
+        self.room = room;
+        self.sent.insert(name);
+        let sealed = Blob::new(sealed).expect("the longest chunk fits");
+        self.unsent.push(Object { name, children: List::first_of(children), sealed });
+        if self.unsent.iter().map(|object| object.sealed.len()).sum::<usize>() >= PUT_BYTES {
+            self.flush()?;
+        }
+        Ok(())
+    }
+
+    /// Sends the collected objects.
+    fn flush(&mut self) -> Result<(), ReplicaError> {
         if !self.unsent.is_empty() {
             let objects = List::new(std::mem::take(&mut self.unsent))
                 .expect("the shortest objects fill a request first");
             self.replica.send(ReplicaRequest::Put(objects))?;
             self.unanswered += 1;
         }
-        while self.unanswered > unanswered_max {
+        Ok(())
+    }
+
+    /// Waits until at most so many questions and other requests are unanswered.
+    fn receive_until(&mut self, questions: usize, others: usize) -> Result<(), ReplicaError> {
+        while self.asked.len() > questions || self.unanswered > others {
             match self.replica.receive()? {
-                ReplicaResponse::Stored => self.unanswered -= 1,
+                ReplicaResponse::Stored if self.unanswered > 0 => self.unanswered -= 1,
+                ReplicaResponse::Has(has) => {
+                    let asked = self.asked.pop_front().filter(|asked| asked.len() == has.len());
+                    let objects = asked.ok_or(ReplicaError::Protocol)?.into_iter().zip(has.iter());
+                    objects.filter(|(_, has)| !**has).try_for_each(|(one, _)| self.put(one))?;
+                }
                 other => return Err(other.unexpected()),
             }
         }
         Ok(())
     }
+
+    /// Sends all that is left, and waits for all answers.
+    fn finish(&mut self) -> Result<(), ReplicaError> {
+        self.ask()?;
+        self.receive_until(0, UNANSWERED_MAX)?;
+        self.flush()?;
+        self.receive_until(0, 0)
+    }
 }
 
-/// The distinct objects of a file, its root last. None if its list cannot be read.
-fn plan(
-    at: usize,
-    file: &FileState,
-    cipher: &Cipher,
-    disk: &dyn LocalFiles,
-) -> Option<Vec<Planned>> {
-    let content = file.content;
-    let root = Planned {
-        file: at,
-        part: Part::Piece(0),
-        hash: content.hash,
-        name: cipher.root(&content),
-        children: Vec::new(),
-    };
-    if content.pieces() == 1 {
-        return Some(vec![root]);
-    }
-    let list = disk.read(file, Part::List)?;
-    let mut seen = BTreeSet::new();
-    let pieces = (0..).zip(list.as_chunks().0).filter(|(_, hash)| seen.insert(**hash));
-    let mut objects = Vec::from_iter(pieces.map(|(piece, hash)| Planned {
-        file: at,
-        part: Part::Piece(piece),
-        hash: *hash,
-        name: cipher.name(ObjectKind::Piece, hash),
-        children: Vec::new(),
-    }));
-    let children = objects.iter().map(|object| object.name).collect();
-    objects.push(Planned { part: Part::List, children, ..root });
-    Some(objects)
+/// The length of each chunk, by its name.
+fn distinct_chunks(table: &Table) -> BTreeMap<ObjectName, u32> {
+    table.chunks.iter().map(|chunk| (chunk.name, chunk.bytes())).collect()
 }

@@ -4,6 +4,7 @@ use kith_mesh::NodeId;
 
 use super::Timelines;
 use crate::Holder;
+use crate::attributes::AttributeReport;
 use crate::entry::Kind;
 use crate::index::Seen;
 
@@ -97,6 +98,8 @@ pub struct RestoreReport {
     pub failed: u64,
     /// The first 100 of them, each with the reason.
     pub failures: Vec<(String, String)>,
+    /// What became of the attributes that a backup has.
+    pub attributes: AttributeReport,
     /// Restoring at this time brings the replaced files back, Unix milliseconds.
     pub undo_ms: u64,
     /// As [`Versions::unasked`].

@@ -3,6 +3,7 @@
 pub(crate) mod acl;
 pub(crate) mod cache;
 pub(crate) mod file_system;
+pub(crate) mod inode;
 pub(crate) mod lease;
 pub(crate) mod meta;
 pub(crate) mod name;

@@ -6,12 +6,12 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
 
 use rustix::fs::{
-    AtFlags, CWD, Mode, OFlags, RenameFlags, Timestamps, mkdirat, openat, renameat_with, unlinkat,
+    AtFlags, CWD, Mode, OFlags, RenameFlags, mkdirat, openat, renameat_with, unlinkat,
 };
 use rustix::io::Errno;
 
 use super::access::{SHARED_WITH_GROUP, bits, mode_below, mode_in, restore_group_access};
-use super::file::timespec;
+use super::inode::times;
 use crate::path::parent;
 use crate::sys::fs::{name, volume};
 use crate::{FileSystem, Open, path_bytes};
@@ -149,10 +149,7 @@ pub(crate) fn exchange(
 }
 
 pub(crate) fn set_modified(dir: &File, name: &[u8], modified_ns: i64) -> io::Result<()> {
-    // Some FUSE file systems ignore the call unless it sets both times.
-    let time = timespec(modified_ns);
-    let times = Timestamps { last_access: time, last_modification: time };
-    Ok(rustix::fs::utimensat(dir, name, &times, AtFlags::SYMLINK_NOFOLLOW)?)
+    Ok(rustix::fs::utimensat(dir, name, &times(modified_ns), AtFlags::SYMLINK_NOFOLLOW)?)
 }
 
 /// Whether the error means that the disk only knows the plain rename.

@@ -5,6 +5,7 @@ mod annotations;
 pub(crate) mod dir;
 pub(crate) mod error;
 pub(crate) mod file;
+pub(crate) mod inode;
 pub(crate) mod locks;
 pub(crate) mod ownership;
 pub(crate) mod path;

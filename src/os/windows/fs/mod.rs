@@ -10,6 +10,7 @@ pub(crate) mod cache;
 pub(crate) mod dir;
 pub(crate) mod error;
 pub(crate) mod file;
+pub(crate) mod inode;
 pub(crate) mod lease;
 pub(crate) mod meta;
 mod open;

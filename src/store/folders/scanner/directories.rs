@@ -5,7 +5,7 @@ use std::io;
 use kith_folders::filter::{Filter, PathState};
 use kith_folders::git::is_in_git;
 use kith_folders::index::join;
-use kith_os::unless_gone;
+use kith_os::{FileType, unless_gone};
 use kith_pieces::names::portable;
 
 use super::super::git::packed;
@@ -22,14 +22,14 @@ pub(super) fn must_inspect(root: &Root, place: &Place, names: &[Vec<u8>]) -> boo
             && needs_entry(root, place).unwrap_or(true)
 }
 
-/// A quick test with only the names in a directory. If it fails, so does [`needs_entry`].
+/// A quick test with only the names in a directory. If it fails, only a pipe can make [`needs_entry`] true.
 fn may_need_entry(filter: &Filter, directory: &str, names: &[Vec<u8>]) -> bool {
     let may_be_ignored =
         |name| [false, true].iter().any(|it| is_ignored(filter, directory, name, *it));
     names.iter().map(Vec::as_slice).all(may_be_ignored)
 }
 
-/// Whether a directory is empty, or has only what the rules ignore.
+/// Whether a directory is empty, or has only what the rules ignore and what members never get.
 pub(super) fn needs_entry(root: &Root, place: &Place) -> io::Result<bool> {
     let (site, filter, path) = (root.site, &root.conditions.filter, &*place.path);
     let sample = place.dir.list_at_most(SAMPLE)?;
@@ -40,14 +40,21 @@ pub(super) fn needs_entry(root: &Root, place: &Place) -> io::Result<bool> {
     let is_sent = site.folder.key.writes()
         && !site.folder.receive_only
         && filter.selection.state(path) == PathState::Kept;
-    if !is_sent || is_in_git(path) || !may_need_entry(filter, path, &sample) {
+    if !is_sent || is_in_git(path) {
         return Ok(false);
     }
-    for name in place.dir.list()? {
-        let meta = unless_gone(place.dir.stat(&name))?;
-        if meta.is_some_and(|meta| !is_ignored(filter, path, &name, meta.is_dir())) {
-            return Ok(false);
+    let has_synced = |names: &[Vec<u8>]| {
+        for name in names {
+            let meta =
+                unless_gone(place.dir.stat(name))?.filter(|meta| meta.kind != FileType::Special);
+            if meta.is_some_and(|meta| !is_ignored(filter, path, name, meta.is_dir())) {
+                return Ok::<bool, io::Error>(true);
+            }
         }
+        Ok(false)
+    };
+    if has_synced(&sample)? || has_synced(&place.dir.list()?)? {
+        return Ok(false);
     }
     Ok(!is_left_over(root, path)?)
 }

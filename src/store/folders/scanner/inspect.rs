@@ -265,7 +265,11 @@ impl Inspector<'_> {
             None if meta.is_link() && !CAPABILITIES.links => self.skip(path, NO_LINKS),
             None if meta.is_link() => self.skip(path, "its target is too long"),
             None => {
-                site.skipped.add_harmless(site.path(path), &"it is a socket, a pipe or a device");
+                let why = match state.place.dir.special(&state.name)? {
+                    Some(_) => "it is a pipe or a device node, which only backups keep",
+                    None => "it is a socket",
+                };
+                site.skipped.add_harmless(site.path(path), &why);
                 Outcome::Unreported
             }
         };

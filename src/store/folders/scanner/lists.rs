@@ -35,6 +35,10 @@ impl Stamps {
         }
     }
 
+    pub fn iter(&self) -> impl Iterator<Item = (String, Stamp)> {
+        self.0.iter_from("").map(|item| (item.path(), stamp_in(item.value)))
+    }
+
     /// Removes the first path.
     pub fn pop_first(&mut self) -> Option<String> {
         self.0.pop_first().map(|(path, _)| path)

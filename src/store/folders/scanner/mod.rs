@@ -1,6 +1,7 @@
 //! The scanner compares a folder with its index. It first walks the directories and compares stamps, and then inspects
 //! the paths that differ.
 
+mod attributes;
 mod directories;
 mod git;
 mod inspect;
@@ -16,6 +17,7 @@ use std::io;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use kith_folders::attributes::{Attributes, ScannedAttributes};
 use kith_folders::entry::Kind;
 use kith_folders::event::Event;
 use kith_folders::filter::{GIT_EXCLUDE_FILE, GIT_RULES_FILE, RULES_FILE, split_rules_path};
@@ -24,7 +26,7 @@ use kith_folders::index::{FolderPath, Row, Stamp, above};
 use kith_folders::scan::{Found, ScanReport, ScanTarget, Scope, WatchReport};
 use kith_folders::sqlite::database_of;
 use kith_folders::status::{Polling, StopReason};
-use kith_os::{Meta, is_gone, name, unless_gone};
+use kith_os::{FileType, Meta, is_gone, name, unless_gone};
 use kith_pieces::names::{check_path, portable, real};
 
 use self::directories::must_inspect;
@@ -74,6 +76,8 @@ pub(super) struct Scanner<'a> {
     paced: &'a BTreeSet<FolderPath>,
     /// Rules that another member has replaced, and the paths that only they cover.
     replaced: Option<(Replaced, Covered)>,
+    /// What the walk has read; none if no backup needs it.
+    attributes: Option<ScannedAttributes>,
     report: ScanReport,
 }
 
@@ -88,12 +92,13 @@ fn walked_stamp(row: &Row) -> Option<Stamp> {
 }
 
 impl<'a> Scanner<'a> {
-    /// Scans, and sends `Conditions` and `Found` events.
+    /// Scans, and sends `Attributes`, `Conditions` and `Found` events.
     pub fn run(
         site: &'a Site,
         number: u64,
         scope: Scope,
         paced: &'a BTreeSet<FolderPath>,
+        reads_attributes: bool,
         send: &'a mut dyn FnMut(Event),
     ) -> Result<ScanReport, StopReason> {
         let applying = site.applying.lock();
@@ -115,6 +120,7 @@ impl<'a> Scanner<'a> {
             changed: Targets::default(),
             verify_all: matches!(scope, Scope::Full { verify: true } | Scope::Scrub(_)),
             replaced: replaced.map(|replaced| (replaced, Covered::new())),
+            attributes: reads_attributes.then(ScannedAttributes::default),
             report: ScanReport::default(),
         };
         let defers_large = !matches!(scope, Scope::Large(_));
@@ -148,6 +154,7 @@ impl<'a> Scanner<'a> {
             Scope::Paths(targets) => scanner.survey(targets)?,
             Scope::Large(target) => scanner.survey(vec![target])?,
         }
+        scanner.send_attributes();
         scanner.inspect_all(defers_large, full)?;
         site.vanished.lock().expire();
         let unaware = full && scanner.replaced.is_none();
@@ -219,6 +226,10 @@ impl<'a> Scanner<'a> {
         self.site().skipped.begin_scan();
         self.site().unselected.begin_scan();
         self.loaded = Ok(Some(String::new()));
+        if let Some(scanned) = &mut self.attributes {
+            *scanned = ScannedAttributes::default();
+            scanned.trees.push("".into());
+        }
         self.observe_known_rules("");
         self.walk(&self.root.top.clone());
         // The walk does this if it enters the repository.
@@ -266,6 +277,7 @@ impl<'a> Scanner<'a> {
                     failed(self, &path, &error);
                 }
                 self.load_stamps(&path)?;
+                self.note_target(&path);
                 match self.root.place(&path) {
                     Ok(_) if self.root.conditions.filter.skips(&path, true) => {}
                     Ok(place) => self.walk(&place),
@@ -320,6 +332,7 @@ impl<'a> Scanner<'a> {
         // In the order of paths, `0` follows `/`.
         self.load_up_to((!path.is_empty()).then(|| format!("{path}0")).as_deref());
         self.unseen.remove_within(path);
+        self.note_unseen(path);
         if !is_barred(error) {
             self.report.unreadable.push(path.into());
             let is_ignored = !path.is_empty() && self.root.conditions.filter.skips(path, true);
@@ -365,12 +378,13 @@ impl<'a> Scanner<'a> {
                 _ => {}
             }
         }
+        let directory = self.note_directory(place);
         names.sort_unstable();
         for name in names {
             let Some(path) = self.path_of(&place.path, &name) else { continue };
             self.load_up_to(Some(&path));
             let entered = unless_gone(place.dir.stat(&name)).and_then(|meta| match meta {
-                Some(meta) if self.compare(&path, &meta) => {
+                Some(meta) if self.compare((place, directory.as_ref()), &path, &meta) => {
                     unless_gone(self.root.enter(place, &path))
                 }
                 Some(meta) if meta.is_file() && self.root.conditions.filter.is_transient(&path) => {
@@ -387,7 +401,12 @@ impl<'a> Scanner<'a> {
     }
 
     /// Compares a directory entry with the index. Returns whether it is a directory to walk.
-    fn compare(&mut self, path: &str, meta: &Meta) -> bool {
+    fn compare(
+        &mut self,
+        (place, directory): (&Place, Option<&Attributes>),
+        path: &str,
+        meta: &Meta,
+    ) -> bool {
         if meta.is_dir()
             && let Err(error) = self.site().keep_unsynced_record(path)
         {
@@ -415,6 +434,11 @@ impl<'a> Scanner<'a> {
             return false;
         }
         if !meta.is_dir() {
+            directory.inspect(|directory| self.note_name((place, directory), path, meta));
+            // A pipe has no entry that would imply its directory.
+            if meta.kind == FileType::Special && !place.path.is_empty() {
+                self.add_changed(&place.path);
+            }
             if meta.links > 1 {
                 self.polls(Polling::HardLinks);
             }

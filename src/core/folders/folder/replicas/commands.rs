@@ -142,6 +142,7 @@ impl Replica {
 
     pub(super) fn rekeyed(&mut self, turn: &mut Turn) {
         for waiting in self.commands.extract_if(.., |waiting| waiting.rekeys()) {
+            self.takes_over |= matches!(waiting.command, ReplicaCommand::Unlock(_));
             turn.answer(waiting.job, Ok(Answer::Done(1)));
         }
     }

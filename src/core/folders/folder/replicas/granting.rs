@@ -90,9 +90,11 @@ impl Replica {
             self.outgoing.grants_at = turn.now + GRANTS_EVERY;
             let draft = Draft {
                 changes: Vec::new(),
+                recorder: None,
+                attributes: Vec::new(),
                 position,
                 base: position.base,
-                digest: self.digest_after(&[], folder),
+                digest: self.digest_after(&[], &[], folder),
                 grants: Some(plan),
             };
             self.append_keys(folder, draft, turn);

@@ -1,6 +1,7 @@
 //! Keeps a folder in sync with its encrypted replicas.
 //!
 //! - `reading` follows a replica's log, and `paths` compares it with the index.
+//! - `recording` compares its attributes with those on this disk.
 //! - `writing` uploads and appends, and `granting` decides who gets which key.
 //! - `verifying` checks and repairs, `commands` serves the user, and `report` describes it all.
 //!
@@ -11,6 +12,7 @@ mod commands;
 mod granting;
 mod paths;
 mod reading;
+mod recording;
 mod references;
 mod renames;
 mod report;
@@ -31,6 +33,7 @@ pub(super) use self::paths::Change;
 use self::paths::Comparison;
 pub(super) use self::reading::Confirmation;
 use self::reading::LogView;
+use self::recording::Recording;
 use self::references::References;
 use self::verifying::Audit;
 use self::writing::Outgoing;
@@ -332,6 +335,9 @@ pub(super) struct Replica {
     jobs: BTreeMap<u64, Purpose>,
     log: LogView,
     comparison: Comparison,
+    recording: Recording,
+    /// Whether this device is to become the recorder of attributes, whoever is that now.
+    takes_over: bool,
     outgoing: Outgoing,
     pacing: Pacing,
     references: References,
@@ -360,6 +366,8 @@ impl Replica {
             jobs: BTreeMap::new(),
             log: LogView::default(),
             comparison: Comparison::default(),
+            recording: Recording::default(),
+            takes_over: false,
             outgoing: Outgoing::default(),
             pacing: Pacing::new(Budget::REPLICA),
             references: References::default(),
@@ -413,6 +421,7 @@ impl Replica {
         Arc::make_mut(&mut self.keyring).rewind();
         self.log = LogView::default();
         self.comparison = Comparison::default();
+        self.recording = Recording::default();
         self.outgoing = Outgoing::default();
         self.is_stale = true;
     }
@@ -563,7 +572,9 @@ impl Replica {
             && !self.is_locked(folder)
             && (self.audit.is_some()
                 || self.obstacle(folder).is_none()
-                    && (self.comparison.has_uploads() || !self.outgoing.ready.is_empty()));
+                    && (self.comparison.has_uploads()
+                        || !self.outgoing.ready.is_empty()
+                        || self.has_attributes_due(folder)));
         let is_due =
             self.is_stale || self.comparison.incoming() > 0 || !self.commands.is_empty() || uploads;
         *folder.phase == Phase::Running && self.reading.at <= now && is_due

@@ -274,6 +274,7 @@ impl Replica {
 
     fn compare_path(&mut self, folder: &FolderView, path: &FolderPath, is_edit: bool) {
         let step = self.step(folder, path);
+        self.recording.touch(path);
         if let Step::Take(entry) = &step {
             self.note_incoming(path, entry, folder);
         }

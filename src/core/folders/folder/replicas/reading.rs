@@ -236,7 +236,12 @@ impl Replica {
             // A checkpoint with a gap may have repeated any of the earlier states.
             if position.is_whole() {
                 for path in self.log.ledger.rebase(position.base, self.needs_old_keys()) {
-                    self.comparison.touch(&path);
+                    // The root has attributes, but no entry.
+                    if path.is_empty() {
+                        self.recording.touch("")
+                    } else {
+                        self.comparison.touch(&path)
+                    }
                 }
             }
             self.outgoing.checkpoint = None;
@@ -295,6 +300,10 @@ impl Replica {
                 || self.log.gap_end > Some(number))
             && !self.log.was_read;
         self.log.ledger.count_record();
+        self.log.ledger.set_attributes(number, &content);
+        if self.log.was_read {
+            content.attributes.iter().for_each(|(path, _)| self.recording.touch(path));
+        }
         for (path, mut stored) in content.changes.into_vec() {
             let revives =
                 may_revive && folder.index.get(&path).is_none() && folder.keeps(&path, false);

@@ -114,7 +114,9 @@ impl Replica {
             let (backlog, changes) = self.memo.backlog?;
             return Some(backlog + folder.state.changes.saturating_sub(changes));
         }
-        let is_unsure = self.is_unsure(folder, is_touched) || !self.outgoing.ready.is_empty();
+        let is_unsure = self.is_unsure(folder, is_touched)
+            || !self.outgoing.ready.is_empty()
+            || self.may_lack_attributes(folder);
         Some(self.comparison.behind.len().max(is_unsure.into()) as u64)
     }
 

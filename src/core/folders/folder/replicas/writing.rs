@@ -19,7 +19,9 @@ use crate::replica::encode;
 use crate::replica::job::{Draft, Skipped, Task};
 use crate::replica::ledger::Slot;
 use crate::replica::protocol::{Denial, ReplicaError};
-use crate::replica::record::{CHANGES_BYTES, Condition, ITEMS_MAX, PathChange, StoredEntry};
+use crate::replica::record::{
+    AttributeChange, CHANGES_BYTES, Condition, ITEMS_MAX, PathChange, StoredEntry,
+};
 
 /// Maximum number of paths in one upload.
 const BATCH_MAX: usize = 1_024;
@@ -43,6 +45,8 @@ pub(super) struct Checkpoint {
     base: u64,
     /// All states up to this path are repeated.
     repeated: FolderPath,
+    /// The first path whose attributes are not; none once all are.
+    attributes_from: Option<FolderPath>,
 }
 
 /// What is on its way to a replica.
@@ -261,6 +265,9 @@ impl Replica {
 
     fn append_changes(&mut self, folder: &FolderView, turn: &mut Turn) {
         let Some(position) = self.log.position else { return };
+        let has_more = !self.outgoing.ready.is_empty() || self.outgoing.checkpoint.is_some();
+        let mut attributes = self.attribute_changes(folder, has_more);
+        let recorder = self.next_recorder(folder);
         let ledger = &self.log.ledger;
         let outgoing = &mut self.outgoing;
         let mut changes = Changes::default();
@@ -295,17 +302,24 @@ impl Replica {
                 }
                 repeated = path;
             }
-            match slots.next() {
-                None => base = base.max(checkpoint.base),
-                Some(_) => next = Some(Checkpoint { base: checkpoint.base, repeated }),
+            let repeat = |first: &FolderPath| attributes.repeat(ledger, checkpoint.base, first);
+            let attributes_from = checkpoint.attributes_from.as_ref().and_then(repeat);
+            if slots.next().is_some() || attributes_from.is_some() {
+                next = Some(Checkpoint { base: checkpoint.base, repeated, attributes_from });
+            } else {
+                base = base.max(checkpoint.base);
             }
         }
         if !changes.list.is_empty()
+            || !attributes.is_empty()
+            || recorder != ledger.recorder
             || outgoing.checkpoint.is_some()
             || self.owes_confirmation(folder)
         {
-            let digest = self.digest_after(&changes.list, folder);
-            let draft = Draft { changes: changes.list, position, base, digest, grants: None };
+            let (changes, attributes) = (changes.list, attributes.into_list());
+            let digest = self.digest_after(&changes, &attributes, folder);
+            let draft =
+                Draft { changes, recorder, attributes, position, base, digest, grants: None };
             self.outgoing.appending = (next, false);
             self.start(folder, Purpose::Append, Task::Append(draft), turn);
         } else if !self.is_writing() && self.audit.is_none() {
@@ -314,13 +328,19 @@ impl Replica {
     }
 
     /// The digest for a record with these changes.
-    pub(super) fn digest_after(&self, changes: &[PathChange], folder: &FolderView) -> u64 {
+    pub(super) fn digest_after(
+        &self,
+        changes: &[PathChange],
+        attributes: &[AttributeChange],
+        folder: &FolderView,
+    ) -> u64 {
         let behind = &self.comparison.behind;
         let is_last = |(path, stored): &&PathChange| {
             behind.get(path).is_some()
                 && folder.index.get(path).is_some_and(|row| row.entry == stored.entry)
         };
         let is_finished = self.comparison.is_done()
+            && self.ends_attributes(attributes)
             && behind.len() <= changes.len()
             && behind.len() == changes.iter().filter(is_last).count();
         Confirmation::digest_of(folder.index.digest(), is_finished)
@@ -328,9 +348,11 @@ impl Replica {
 
     /// Appends a key record, which begins a checkpoint if one is due.
     pub(super) fn append_keys(&mut self, folder: &FolderView, draft: Draft, turn: &mut Turn) {
-        let checkpoint = self
-            .needs_checkpoint()
-            .then(|| Checkpoint { base: draft.position.head.next, repeated: "".into() });
+        let checkpoint = self.needs_checkpoint().then(|| Checkpoint {
+            base: draft.position.head.next,
+            repeated: "".into(),
+            attributes_from: Some("".into()),
+        });
         self.outgoing.appending =
             (checkpoint, draft.grants.as_ref().is_some_and(|plan| plan.new_key));
         self.start(folder, Purpose::Append, Task::Append(draft), turn);
@@ -354,6 +376,7 @@ impl Replica {
         };
         folder.writes()
             && self.comparison.behind.is_empty()
+            && self.ends_attributes(&[])
             && (has_promised_more() || is_awaited())
             && last.is_none_or(|last| last.digest != folder.index.digest())
     }

@@ -9,8 +9,10 @@ use kith_mesh::{NodeId, Time};
 use kith_pieces::deadline::PATIENCE;
 use kith_pieces::names::check_path;
 
+use super::attributes::Listed;
 use super::unkept::{keeps_whole, may_concern, not_kept, topmost_unkept};
 use super::{Listing, Surroundings, Work};
+use crate::attributes::WantedAttributes;
 use crate::entry::{Entry, Kind};
 use crate::event::{Answer, Effect, Reader};
 use crate::filter::PathState;
@@ -36,6 +38,7 @@ pub(super) const SKEW_MS_MAX: u64 = 3_600_000;
 /// A command that lists or restores versions.
 #[derive(Debug)]
 pub(super) struct Job {
+    pub number: u64,
     pub path: FolderPath,
     /// None if versions are only listed.
     pub options: Option<RestoreOptions>,
@@ -43,6 +46,7 @@ pub(super) struct Job {
     pub unasked: BTreeSet<Holder>,
     /// The first paths that may need the restore, and that this device does not keep.
     pub unkept: BTreeSet<String>,
+    pub attributes: Option<Listed>,
 }
 
 #[derive(Debug)]
@@ -58,7 +62,11 @@ pub(super) enum Step {
     Restoring {
         plan: RestorePlan,
         report: RestoreReport,
+        /// What is put back once the files are there.
+        attributes: Vec<WantedAttributes>,
     },
+    /// The disk is doing that.
+    Attributing(RestoreReport),
 }
 
 /// A page that was asked for.
@@ -141,11 +149,27 @@ impl Job {
                     return None;
                 }
                 let catalog = std::mem::take(catalog);
-                self.gathered(catalog, folder, work, turn).transpose()
+                let answer = self.gathered(catalog, folder, work, turn).transpose();
+                answer.or_else(|| self.advance(around, work, turn))
             }
-            Step::Restoring { plan, report } => {
-                plan.items.is_empty().then(|| Ok(Answer::Restored(std::mem::take(report))))
+            Step::Restoring { plan, report, attributes } if plan.items.is_empty() => {
+                let (report, wanted) = (std::mem::take(report), std::mem::take(attributes));
+                let Some(RestoreOptions { to, dry_run, .. }) =
+                    self.options.clone().filter(|_| !wanted.is_empty())
+                else {
+                    return Some(Ok(Answer::Restored(report)));
+                };
+                turn.out.push(Effect::RestoreAttributes {
+                    folder: folder.id,
+                    job: self.number,
+                    to,
+                    dry_run,
+                    wanted,
+                });
+                self.step = Step::Attributing(report);
+                None
             }
+            Step::Restoring { .. } | Step::Attributing(_) => None,
         }
     }
 
@@ -247,7 +271,7 @@ impl Job {
         Ok(())
     }
 
-    /// All histories are in the catalog. Returns the answer if nothing is to be fetched.
+    /// All histories are in the catalog. Returns the answer if only versions are listed.
     fn gathered(
         &mut self,
         mut catalog: Catalog,
@@ -314,13 +338,15 @@ impl Job {
         if let RestoreOptions { select: Select::At(at_ms), to: Some(_), .. } = options {
             report_absent(folder, &self.path, *at_ms, &mut plan, &mut report);
         }
+        let listed = self.attributes.take();
+        let attributes =
+            listed.map_or(Vec::new(), |all| all.choose(folder, &self.path, options, &plan));
         if options.dry_run {
-            for (path, version) in plan.items {
+            for (path, version) in std::mem::take(&mut plan.items) {
                 let replaces = options.to.is_none()
                     && folder.index.get(&path).is_some_and(|row| row.kind().has_content());
                 report.restored(version, replaces);
             }
-            return Ok(Some(Answer::Restored(report)));
         }
         plan.items.retain(|path, version| {
             // The rules may have changed while the histories were read.
@@ -340,10 +366,7 @@ impl Job {
             work.wanted.push((path.clone(), entry, version.holders.clone()));
             true
         });
-        if plan.items.is_empty() {
-            return Ok(Some(Answer::Restored(report)));
-        }
-        self.step = Step::Restoring { plan, report };
+        self.step = Step::Restoring { plan, report, attributes };
         Ok(None)
     }
 }

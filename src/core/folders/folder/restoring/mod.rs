@@ -1,5 +1,6 @@
 //! The commands that list and restore versions. `job` takes one of them through its steps.
 
+mod attributes;
 mod job;
 mod unkept;
 
@@ -8,18 +9,20 @@ use std::time::Duration;
 
 use kith_mesh::Time;
 
+use self::attributes::Listed;
 use self::job::{Job, Query, SKEW_MS_MAX, Step};
 use super::alerts::Alerts;
 use super::replicas::Replicas;
 use super::wants::{Origin, Wants};
 use super::{FolderView, Turn};
 use crate::Holder;
+use crate::attributes::AttributeReport;
 use crate::entry::Entry;
 use crate::event::Answer;
 use crate::history::{Cursor, ListedRecord};
 use crate::index::FolderPath;
 use crate::replica::job::ReplicaHistory;
-use crate::restore::{FolderRefusal, RestoreOptions, Select};
+use crate::restore::{FolderRefusal, RestoreOptions, RestoreReport, Select};
 
 /// How long a job waits for local changes to be scanned and for members to connect.
 const START_AWAITED: Duration = Duration::from_secs(5);
@@ -91,7 +94,7 @@ impl Restores {
 
     /// Whether a job still needs the history of every member.
     pub fn are_gathering(&self) -> bool {
-        self.0.values().any(|job| !matches!(job.step, Step::Restoring { .. }))
+        self.0.values().any(|job| matches!(job.step, Step::Waiting { .. } | Step::Gathering { .. }))
     }
 
     pub fn next_wake(&self) -> Option<Time> {
@@ -100,7 +103,7 @@ impl Restores {
             Step::Gathering { queries, .. } => {
                 queries.values().filter_map(|query| query.deadline).min()
             }
-            Step::Restoring { .. } => None,
+            Step::Restoring { .. } | Step::Attributing(_) => None,
         };
         self.0.values().filter_map(of_job).min()
     }
@@ -116,7 +119,15 @@ impl Restores {
         let step = Step::Waiting { until: now + START_AWAITED };
         self.0.insert(
             number,
-            Job { path, options, step, unasked: BTreeSet::new(), unkept: BTreeSet::new() },
+            Job {
+                number,
+                path,
+                options,
+                step,
+                unasked: BTreeSet::new(),
+                unkept: BTreeSet::new(),
+                attributes: None,
+            },
         );
     }
 
@@ -126,6 +137,7 @@ impl Restores {
             job.step = Step::Waiting { until: now + START_AWAITED };
             job.unasked.clear();
             job.unkept.clear();
+            job.attributes = None;
         }
     }
 
@@ -185,6 +197,34 @@ impl Restores {
         }
     }
 
+    /// Takes the attributes out of the history that a replica is about to list, if a restore has
+    /// no better ones.
+    pub fn take_attributes(&mut self, query: u64, history: &mut ReplicaHistory, unix_ms: u64) {
+        let asks = |job: &&mut Job| matches!(&job.step, Step::Gathering { queries, .. } if queries.contains_key(&query));
+        let Some(Job { options: Some(options), attributes, .. }) = self.0.values_mut().find(asks)
+        else {
+            return;
+        };
+        let moment = match options.select {
+            Select::At(at_ms) => {
+                history.moment_at(at_ms.saturating_add(history.now_ms).saturating_sub(unix_ms))
+            }
+            _ => None,
+        };
+        let is_better =
+            attributes.as_ref().is_none_or(|known| known.moment.is_none() && moment.is_some());
+        if is_better && !history.attributes.is_empty() {
+            *attributes = Some(Listed { history: std::mem::take(&mut history.attributes), moment });
+        }
+    }
+
+    /// The disk has put the attributes of a restore back, which ends it.
+    pub fn attributed(&mut self, number: u64, attributes: AttributeReport) -> Option<Ended> {
+        let Step::Attributing(report) = &mut self.0.get_mut(&number)?.step else { return None };
+        let answer = Answer::Restored(RestoreReport { attributes, ..std::mem::take(report) });
+        self.0.remove(&number).map(|job| Ended::of(number, &job, Ok(answer)))
+    }
+
     /// Where the want of a path is written, if that is outside the folder.
     pub fn export_of(&self, path: &str, wants: &Wants) -> Option<(String, FolderPath)> {
         let job = self.0.get(&job_of(path, wants)?)?;
@@ -193,7 +233,7 @@ impl Restores {
     }
 
     /// If a restore wants this path, it has got it, or is told why not. Returns the restore if that
-    /// was its last path.
+    /// has ended it.
     pub fn end_item(
         &mut self,
         path: &str,
@@ -201,7 +241,8 @@ impl Restores {
         wants: &Wants,
     ) -> Option<Ended> {
         let number = job_of(path, wants)?;
-        let Step::Restoring { plan, report } = &mut self.0.get_mut(&number)?.step else {
+        let Step::Restoring { plan, report, attributes } = &mut self.0.get_mut(&number)?.step
+        else {
             return None;
         };
         match (plan.items.remove(path), replaced) {
@@ -209,7 +250,8 @@ impl Restores {
             (Some(_), Err(why)) => report.failed(path, why),
             (None, _) => {}
         }
-        let answer = plan.items.is_empty().then(|| Answer::Restored(std::mem::take(report)))?;
+        let is_done = plan.items.is_empty() && attributes.is_empty();
+        let answer = is_done.then(|| Answer::Restored(std::mem::take(report)))?;
         self.0.remove(&number).map(|job| Ended::of(number, &job, Ok(answer)))
     }
 }

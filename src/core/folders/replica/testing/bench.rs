@@ -13,7 +13,7 @@ use crate::entry::{Content, Entry, Kind};
 use crate::event::FileState;
 use crate::layout::Part;
 use crate::replica::archive::{Archive, Moment};
-use crate::replica::cipher::{Cipher, Sealer};
+use crate::replica::cipher::{Cipher, Sealer, chunked_id};
 use crate::replica::code::RecoveryCode;
 use crate::replica::host::{Host, HostState};
 use crate::replica::job::{Done, Draft, GrantPlan, LocalFiles, ReplicaJob, Task};
@@ -178,7 +178,15 @@ impl Bench {
         grants: Option<GrantPlan>,
     ) -> Result<(), ReplicaError> {
         let position = LogPosition { head: self.summary().head, base, ..LogPosition::at(0) };
-        let draft = Draft { changes, position, base, digest: 0, grants };
+        let draft = Draft {
+            changes,
+            recorder: None,
+            attributes: Vec::new(),
+            position,
+            base,
+            digest: 0,
+            grants,
+        };
         let Done::Log(page) = self.run(Task::Append(draft), &[])? else { panic!("no page") };
         self.keyring = page.keyring;
         Ok(())
@@ -207,6 +215,7 @@ impl Bench {
 
     pub fn save(&mut self, path: &str, bytes: &[u8]) -> Result<(), ReplicaError> {
         let key = self.keyring.current().unwrap();
+        let key = if bytes.len() > PIECE { chunked_id(key) } else { key };
         if !bytes.is_empty() {
             assert_eq!(self.upload(bytes)?, Done::Uploaded(vec![Ok(key)]));
         }

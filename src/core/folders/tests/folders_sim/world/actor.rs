@@ -366,6 +366,9 @@ impl World {
             Effect::Tidy { folder, .. } => {
                 Event::Tidied { folder, usage: works.then(|| store.tidy()), open: false }
             }
+            Effect::RestoreAttributes { folder, job, .. } => {
+                Event::AttributesRestored { folder, job, report: Default::default() }
+            }
             Effect::Review { folder, removed } => {
                 let mut accepted = Default::default();
                 for (path, row) in &store.db.rows {

@@ -1,0 +1,96 @@
+//! The attributes that some paths have had, and the versions that they belong to.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use kith_mesh::NodeId;
+
+use super::log::OpenRecord;
+use crate::attributes::Attributes;
+use crate::index::{Seen, is_within};
+
+/// Of a directory, whose time changes all day, only this many states are kept: the newest ones.
+const OF_PATH_MAX: usize = 1_024;
+
+/// A moment is the number of a record, and means the state just before it.
+pub(crate) const NOW: u64 = u64::MAX;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct AttributeHistory {
+    pub recorder: Option<NodeId>,
+    /// The changes of each path, with the numbers of their records.
+    changes: BTreeMap<String, Vec<(u64, Option<Attributes>)>>,
+    /// The versions of each path, with the records that have begun and ended them.
+    versions: BTreeMap<String, Vec<(Range<u64>, Seen)>>,
+}
+
+impl AttributeHistory {
+    /// Follows the attributes of the paths at, below and above `scope`.
+    pub(super) fn add(&mut self, scope: &str, OpenRecord { number, content, .. }: &OpenRecord) {
+        self.recorder = content.recorder.as_ref().map(|one| one.id).or(self.recorder);
+        let related = content.attributes.iter();
+        for (path, new) in
+            related.filter(|(path, _)| is_within(path, scope) || is_within(scope, path))
+        {
+            let changes = self.changes.entry(path.to_string()).or_default();
+            if changes.last().is_some_and(|(_, old)| old == new) {
+                continue;
+            }
+            if changes.len() >= OF_PATH_MAX {
+                // The loss of a time matters least.
+                let is_time = |two: &[(u64, Option<Attributes>)]| {
+                    two[0].1.as_ref().zip(two[1].1.as_ref()).is_some_and(|(a, b)| a.is_like(b))
+                };
+                changes.remove(changes.windows(2).position(is_time).map_or(0, |at| at + 1));
+            }
+            changes.push((*number, new.clone()));
+        }
+    }
+
+    pub(super) fn add_version(&mut self, path: &str, numbers: Range<u64>, seen: &Seen) {
+        if !self.changes.is_empty() {
+            self.versions.entry(path.to_owned()).or_default().push((numbers, seen.clone()));
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.changes.is_empty()
+    }
+
+    /// The attributes that a path had of its own.
+    pub fn at(&self, path: &str, moment: u64) -> Option<Attributes> {
+        self.changes.get(path)?.iter().rfind(|(number, _)| *number < moment)?.1.clone()
+    }
+
+    /// Each path that has ever had attributes of its own, with the last ones.
+    pub fn last_of_all(&self) -> impl Iterator<Item = (&str, &Attributes)> {
+        self.changes.iter().filter_map(|(path, changes)| {
+            Some((&**path, changes.iter().rev().find_map(|(_, one)| one.as_ref())?))
+        })
+    }
+
+    /// The version that each path had.
+    pub fn versions_at(&self, moment: u64) -> impl Iterator<Item = (&str, &Seen)> {
+        self.versions.iter().filter_map(move |(path, versions)| {
+            let (_, seen) = versions.iter().find(|(numbers, _)| spans(numbers, moment))?;
+            Some((&**path, seen))
+        })
+    }
+
+    /// The moment whose attributes belong to a version: the given one if the path had the version
+    /// then, or else the last one at which it had. For a version that never reached the replica, it
+    /// is the last moment at which the path existed.
+    pub fn moment_of(&self, path: &str, version: &Seen, preferred: Option<u64>) -> Option<u64> {
+        let versions = self.versions.get(path)?;
+        let mut spells =
+            versions.iter().filter(|(_, seen)| seen == version).map(|(numbers, _)| numbers);
+        let preferred =
+            preferred.filter(|moment| spells.clone().any(|spell| spans(spell, *moment)));
+        preferred
+            .or(spells.next_back().or(versions.last().map(|(last, _)| last)).map(|spell| spell.end))
+    }
+}
+
+fn spans(numbers: &Range<u64>, moment: u64) -> bool {
+    numbers.start < moment && moment <= numbers.end
+}
