@@ -7,6 +7,7 @@ mod disk;
 pub(super) mod events;
 mod flushing;
 mod hosting;
+mod overlaps;
 mod replica_jobs;
 mod requests;
 mod scans;

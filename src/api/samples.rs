@@ -421,6 +421,8 @@ pub fn folder() -> ShownFolder {
         skipped: vec![("a\tb".into(), "its name cannot be shared".into())],
         confirm_deletes: false,
         ignoring: Default::default(),
+        unshareable: None,
+        backup: Default::default(),
         selection: Default::default(),
         unselected: Vec::new(),
         withheld: Vec::new(),

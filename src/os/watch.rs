@@ -43,8 +43,16 @@ pub struct Notices {
 pub(crate) struct Inbox {
     notices: Mutex<Notices>,
     changed: Notify,
-    /// The old paths of renamed files, by their new ones.
-    renames: Mutex<BTreeMap<PathBuf, (PathBuf, Instant)>>,
+    /// The renamed files, by their new paths.
+    renames: Mutex<BTreeMap<PathBuf, Rename>>,
+}
+
+#[derive(Debug)]
+struct Rename {
+    from: PathBuf,
+    at: Instant,
+    /// The roots of the trees that were told. One tree may lie in another.
+    told: Vec<PathBuf>,
 }
 
 impl Inbox {
@@ -53,9 +61,12 @@ impl Inbox {
     pub(crate) fn note_rename(&self, from: PathBuf, to: PathBuf) {
         let mut renames = self.renames.lock();
         if renames.len() >= RENAMES_MAX {
-            renames.clear();
+            renames.retain(|_, rename| rename.told.is_empty());
+            if renames.len() >= RENAMES_MAX / 2 {
+                renames.clear();
+            }
         }
-        renames.insert(to, (from, Instant::now()));
+        renames.insert(to, Rename { from, at: Instant::now(), told: Vec::new() });
     }
 
     pub(crate) fn note(&self, path: PathBuf, update: impl FnOnce(&mut Change)) {
@@ -104,10 +115,21 @@ impl Watcher {
         take(&mut self.inbox.notices.lock())
     }
 
-    /// The path from which a file was just renamed. Only Linux tells, and each rename is told once.
-    pub fn take_origin(&self, path: &Path) -> Option<PathBuf> {
-        let (from, at) = self.inbox.renames.lock().remove(path)?;
-        (at.elapsed() < RENAMES_KEPT).then_some(from)
+    /// The path from which a file was just renamed. Only Linux tells, and the tree at `root` is told
+    /// each rename once.
+    pub fn take_origin(&self, path: &Path, root: &Path) -> Option<PathBuf> {
+        let mut renames = self.inbox.renames.lock();
+        let Rename { from, at, told } = renames.get_mut(path)?;
+        let is_news = at.elapsed() < RENAMES_KEPT && !told.iter().any(|other| other == root);
+        is_news.then(|| {
+            told.push(root.to_owned());
+            from.clone()
+        })
+    }
+
+    /// Reports that changes may have been missed, so that all trees are scanned and watched again.
+    pub fn ask_for_scans(&self) {
+        self.inbox.lose();
     }
 
     /// Whether [`Watcher::take`] has notices about a directory, or about anything below it.

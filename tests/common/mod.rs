@@ -77,7 +77,7 @@ pub fn program(home: &Path) -> Command {
 }
 
 /// Like [`program`], started by another command such as `nsenter …`.
-fn program_within(within: &[String], home: &Path) -> Command {
+pub fn program_within(within: &[String], home: &Path) -> Command {
     static NODE: LazyLock<PathBuf> = LazyLock::new(|| program_called("node"));
     isolated(&NODE, within, home)
 }

@@ -298,3 +298,21 @@ fn a_deliberate_mass_deletion_propagates_with_an_alert_whose_command_undoes_it()
     nas.folder(&["dismiss", "notes"]);
     assert!(list(&nas.status()["alerts"]).is_empty());
 }
+
+#[test]
+#[ignore = "full: slow"]
+fn changes_reach_directories_that_their_owner_has_made_read_only() {
+    let [mut laptop, mut desk] = crate::folders::machine::stopped(["laptop", "desk"]);
+    laptop.drop_privileges();
+    laptop.start();
+    desk.start();
+    laptop.fill("cache/old", 1);
+    laptop.fill("cache/kept", 9);
+    laptop.sh("chmod 555 notes/cache/* notes/cache");
+    crate::folders::machine::share(&[&laptop, &desk]);
+    desk.sh("cd notes/cache; rm -r old; echo edited >kept/0; echo new >kept/new");
+    assert_eq!(converge(&[&laptop, &desk]).len(), 10);
+    crate::common::wait_until("the empty directory is gone", || !laptop.path("cache/old").exists());
+    let modes = laptop.sh("ls -ld notes/cache/kept | cut -c1-10; chmod -R u+w notes");
+    assert_eq!(modes, "dr-xr-xr-x\n");
+}

@@ -1,8 +1,10 @@
-//! Two laws that must hold after any use of a folder, checked on real daemons and on their disks.
+//! Laws that must hold after any use of a folder, checked on real daemons and on their disks.
 //!
 //! `KITH_LAW_SEEDS` names a seed or a range such as `1-100`, and `KITH_LAW_DAEMON` another program for
 //! the daemons.
 
+#[cfg(target_os = "linux")]
+mod backups;
 mod privacy;
 mod saves;
 
@@ -28,6 +30,24 @@ fn nothing_that_is_held_back_leaves_its_device() {
 #[cfg(target_os = "linux")]
 fn no_saved_text_is_lost_and_no_half_written_one_travels() {
     check(saves::run);
+}
+
+#[test]
+#[ignore = "system: needs root and rsync"]
+#[cfg(target_os = "linux")]
+fn system_root_recovers_each_confirmed_state_as_it_was() {
+    if crate::common::namespace::Machine::allowed() {
+        check(|rng| backups::run(rng, true));
+    }
+}
+
+#[test]
+#[ignore = "system: needs root and rsync"]
+#[cfg(target_os = "linux")]
+fn system_a_user_recovers_each_confirmed_state_as_it_was() {
+    if crate::common::namespace::Machine::allowed() {
+        check(|rng| backups::run(rng, false));
+    }
 }
 
 fn check(law: fn(SeededRng)) {

@@ -1,6 +1,8 @@
 //! Encrypted replicas, and what their tests share.
 
+mod attributes;
 mod bad_input;
+mod directories;
 mod files;
 mod git;
 mod keys;
@@ -15,7 +17,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::common::{Done, program, text, wait_until};
+use crate::common::{Done, program, program_within, text, wait_until};
 use crate::folders::machine::{Files, Machine, files_in, mentions, row_of, running};
 use crate::folders::sharing::{enable_list, until_offered};
 
@@ -32,7 +34,7 @@ fn replicated<const N: usize>(labels: [&str; N], policy: &[&str]) -> [Machine; N
     machines
 }
 
-fn replicate(machines: &[&Machine], policy: &[&str]) {
+pub(super) fn replicate(machines: &[&Machine], policy: &[&str]) {
     let (admin, replica) = (machines[0], machines[1]);
     for machine in &machines[1..] {
         wait_until("the admin knows the device", || admin.node().sees(&machine.id) == "alive");
@@ -51,7 +53,7 @@ fn share_encrypted(admin: &Machine, replica: &Machine) {
 }
 
 /// Waits until the replica answers, and syncs in both directions.
-fn visit(member: &Machine, replica: &Machine) {
+pub(super) fn visit(member: &Machine, replica: &Machine) {
     member.until("the replica is online", |status| row_of(status, replica)["presence"] == "online");
     member.wait_for(&[replica]);
 }
@@ -65,7 +67,7 @@ fn hosted(replica: &Machine) -> Value {
     replica.node().json("folders")["replicas"][0].take()
 }
 
-fn directory(replica: &Machine) -> String {
+pub(super) fn directory(replica: &Machine) -> String {
     replica.at(STORE).display().to_string()
 }
 
@@ -88,6 +90,28 @@ fn given_code(admin: &Machine, args: &[&str]) -> Command {
 
 fn with_code(admin: &Machine, args: &[&str]) -> Done {
     Done::of(given_code(admin, args).output().expect("it starts"))
+}
+
+/// Runs a program as an ordinary user who has the files of this one.
+pub(super) const AS_A_USER: [&str; 3] = ["unshare", "--map-user=1000", "--map-group=1000"];
+
+/// Runs `folder ARGS` with the recovery code, within a wrapper command.
+pub(super) fn with_code_within(admin: &Machine, wrapper: &[&str], args: &[&str]) -> Done {
+    let wrapper = Vec::from_iter(wrapper.iter().map(ToString::to_string));
+    let mut command = program_within(&wrapper, admin.home.path());
+    command.arg("folder").args(args);
+    Done::of(command.stdin(File::open(admin.at(CODE)).expect("there")).output().expect("it starts"))
+}
+
+/// What rsync would change to make a copy equal to the original, apart from its top directory.
+pub(super) fn differences(machine: &Machine, original: &str, copy: &str) -> Vec<String> {
+    let found = machine
+        .sh(&format!("rsync -ncaHAXi --delete --exclude=.kith {original}/ {copy}/ | cat -v"));
+    found
+        .lines()
+        .filter(|line| !(line.starts_with(".d") && line.ends_with(" ./")))
+        .map(Into::into)
+        .collect()
 }
 
 /// Returns the recovered files, and deletes them.

@@ -178,6 +178,18 @@ impl Folders {
                     },
                 );
             }
+            FolderAction::ExcludeCaches(on) => {
+                let call = move |store: &FolderStore| {
+                    store.set_options(&folder, |options| options.backup.excludes_caches = on)
+                };
+                self.change(folder, caller, ctx, call, move |actor, (), caller, ctx| {
+                    actor.handle_event(
+                        Event::Noticed { folder, paths: Vec::new(), rescan: true },
+                        ctx,
+                    );
+                    caller.answer(Ok(done));
+                });
+            }
             FolderAction::Ignore { gitignore, litter } => {
                 let call = move |store: &FolderStore| {
                     store.set_ignoring(&folder, |ignoring| {
@@ -253,10 +265,11 @@ impl Folders {
         caller: Caller<FolderDone>,
         ctx: &mut Context<Self>,
     ) {
+        let may_overlap = self.may_overlap(self.core.is_only_backed_up(&folder));
         self.handle_event(Event::Pause(folder), ctx);
         self.ports.writer.lane(folder.0).run(
             ctx,
-            move |store: &FolderStore| store.relocate(&folder, &to),
+            move |store: &FolderStore| store.relocate(&folder, &to, &may_overlap),
             move |actor, moved, ctx| {
                 let result =
                     moved.map(|moved| FolderDone { path: moved.root(), ..done }).map_err(refused);

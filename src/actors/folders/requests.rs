@@ -74,7 +74,11 @@ impl Handler<AddFolder> for Folders {
             create,
             merge,
             plain,
+            is_backup,
+            excludes_caches,
         } = message;
+        let is_backup = is_backup && ticket.is_none();
+        let may_overlap = self.may_overlap(is_backup);
         let merge = merge || ticket.is_none();
         let (caller, later) = Caller::new();
         let key = match &ticket {
@@ -100,6 +104,9 @@ impl Handler<AddFolder> for Folders {
                     selection: Selection { on_demand, ..Selection::default() },
                     create,
                     merge,
+                    is_backup,
+                    excludes_caches,
+                    may_overlap,
                 })
                 .map_err(refused)?;
             store.remember(&folder.key.id(), &members).map_err(refused)?;
@@ -234,6 +241,8 @@ impl Handler<FoldersWanted> for Folders {
             ShownFolder {
                 path: folder.root(),
                 ticket: self.ticket(&folder),
+                unshareable: self.why_unshareable(&folder),
+                backup: options.backup,
                 changed_ms: self.changed_ms.get(&id).copied(),
                 skipped,
                 withheld,

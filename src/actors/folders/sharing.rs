@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use actix::{Context, Handler, MessageResult};
 use kith_folders::FolderKey;
 use kith_folders::event::Event;
-use kith_folders::sharing::{OfferRow, ShareBook, ShareError};
+use kith_folders::sharing::{FolderGrant, OfferRow, ShareBook, ShareError};
 use kith_mesh::NodeId;
 use kith_store::folders::{AcceptMode, AddError, Destination, FolderStore, OffersFile};
 
@@ -54,8 +54,9 @@ impl Folders {
         let id = offer.key.id();
         let me = self.ports.graph.borrow().me;
         let writers: Vec<NodeId> = offer.writers.iter().copied().filter(|id| *id != me).collect();
+        let may_overlap = self.may_overlap(false);
         let call = move |store: &FolderStore| {
-            let folder = store.accept(&offer, &to, mode)?;
+            let folder = store.accept(&offer, &to, mode, may_overlap)?;
             store.remember(&id, &writers)?;
             Ok::<_, AddError>(folder.root())
         };
@@ -91,6 +92,10 @@ impl Handler<PlanSharing> for Folders {
                 return caller.answer(Err(refused(
                     "only a whole folder can be shared; name the folder itself",
                 )));
+            }
+            let adds_members = matches!(grant, FolderGrant::Read | FolderGrant::Write);
+            if let Some(why) = actor.why_unshareable(&known).filter(|_| adds_members) {
+                return caller.answer(Err(refused(why)));
             }
             let folder = known.key.id();
             let plans = nodes.iter().map(|node| actor.core.plan_sharing(&folder, node, grant));

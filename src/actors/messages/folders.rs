@@ -14,7 +14,9 @@ use kith_folders::status::LogEntry;
 use kith_folders::ticket::FolderTicket;
 use kith_folders::{FolderId, FolderKey, FolderRow};
 use kith_mesh::NodeId;
-use kith_store::folders::{AcceptMode, Conflict, Destination, Leftovers, Resolution};
+use kith_store::folders::{
+    AcceptMode, BackupOptions, Conflict, Destination, Leftovers, Resolution,
+};
 
 use super::Refused;
 
@@ -41,6 +43,9 @@ pub struct AddFolder {
     pub merge: bool,
     /// Whether the ticket may name encrypted replicas of other folders.
     pub plain: bool,
+    /// Whether a new folder is made for a backup. It may then be read-only, and overlap with others.
+    pub is_backup: bool,
+    pub excludes_caches: bool,
 }
 
 /// To the Folders actor: leave a folder. The files stay on disk. The answer is the folder's path.
@@ -166,6 +171,8 @@ pub enum FolderAction {
         /// The size cap of the history; 0 selects the default, a tenth of the disk.
         history_max_bytes: Option<u64>,
     },
+    /// Leave caches out, or take them in again.
+    ExcludeCaches(bool),
     /// Change what is ignored besides the rules of `.kithignore`; none leaves an option as it is.
     Ignore {
         gitignore: Option<bool>,
@@ -208,6 +215,9 @@ pub struct ShownFolder {
     pub changed_ms: Option<u64>,
     /// The ticket with which other nodes join. Only `POST folders/ticket` may show it.
     pub ticket: FolderTicket,
+    /// Why no other device may join it.
+    pub unshareable: Option<String>,
+    pub backup: BackupOptions,
     /// Files here that are not shared, and why; at most 100. Hostile text until it is escaped.
     pub skipped: Vec<(String, String)>,
     /// Whether mass deletions and rewrites wait for confirmation.

@@ -96,6 +96,9 @@ pub struct AskFolderOptions {
     /// Whether system litter is ignored, such as `.DS_Store`, `Thumbs.db` and the lock files of editors.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ignore_litter: Option<bool>,
+    /// Whether `~/.cache` and the directories with a `CACHEDIR.TAG` are left out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub exclude_caches: Option<bool>,
 }
 
 /// Response of the routes that act on a folder.
@@ -175,6 +178,9 @@ async fn set_folder(
     if body.gitignore.is_some() || body.ignore_litter.is_some() {
         let action = FolderAction::Ignore { gitignore: body.gitignore, litter: body.ignore_litter };
         act(&context, "change", &body.folder, action).await?;
+    }
+    if let Some(on) = body.exclude_caches {
+        act(&context, "change", &body.folder, FolderAction::ExcludeCaches(on)).await?;
     }
     let action = FolderAction::Set {
         confirm_deletes: body.confirm_deletes,

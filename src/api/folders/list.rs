@@ -108,6 +108,8 @@ pub(crate) fn described(shown: ShownFolder, view: &View) -> Folder {
         confirm_deletes: shown.confirm_deletes,
         gitignore: shown.ignoring.gitignore,
         ignore_litter: shown.ignoring.litter,
+        exclude_caches: shown.backup.excludes_caches,
+        read_only_directory: shown.backup.is_detached,
         excluded: shown.selection.excluded.into_iter().collect(),
         included: shown.selection.included.into_iter().collect(),
         freed: shown.selection.freed.into_iter().collect(),

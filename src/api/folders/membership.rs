@@ -1,7 +1,7 @@
 //! Routes to add, join and leave synced folders.
 
 use actix_web::web;
-use kith_actors::messages::{AddFolder, LeaveFolder};
+use kith_actors::messages::{AddFolder, LeaveFolder, Refused};
 use kith_folders::ticket::FolderTicket;
 use kith_mesh::invitation::is_invitation;
 use kith_pieces::ticket::Ticket;
@@ -25,7 +25,7 @@ operations! {
     ///
     /// No listing or status has them.
     folder_ticket: post "/api/v1/folders/ticket" (AskAboutFolder) -> FolderTickets;
-        [tag = "files"] 200 "its tickets", 404 "there is no such folder", 409 "several folders have this name";
+        [tag = "files"] 200 "its tickets", 404 "there is no such folder", 409 "several folders have this name, or it can only be backed up";
     /// Leaves a folder, so that this node gets and sends no more changes
     ///
     /// The files stay on this machine.
@@ -64,6 +64,13 @@ pub struct AskFolder {
     /// Whether the ticket may name encrypted replicas of other folders, which can then read this one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub plain: bool,
+    /// Without a ticket, whether the folder is made for a backup. Its directory may then be read-only, contain other
+    /// folders or lie in one. Such a folder cannot be shared.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub backup: bool,
+    /// Whether `~/.cache` and the directories with a `CACHEDIR.TAG` are left out.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub exclude_caches: bool,
 }
 
 /// Response to `POST folders` and `POST folders/ticket`.
@@ -107,6 +114,8 @@ async fn add_folder(
         create,
         merge,
         plain,
+        backup,
+        exclude_caches,
     } = body.into_inner();
     let message = AddFolder {
         ticket: ticket.as_deref().map(parse_ticket).transpose()?,
@@ -118,6 +127,8 @@ async fn add_folder(
         create: create.unwrap_or(true),
         merge,
         plain,
+        is_backup: backup,
+        excludes_caches: exclude_caches,
     };
     let added = context.ask_patiently(message).await?;
     let ticket = added.map_err(|why| Failure::refused(&format!("cannot use {path}"), why))?;
@@ -131,6 +142,9 @@ async fn folder_ticket(
     let rows = shown(&context).await?;
     let found = find_by(&rows, &expand_home(&body.folder)?, |row| (&row.name, &row.path))
         .map_err(|error| error.failure(format!("cannot find the folder {}", body.folder)))?;
+    if let Some(why) = found.unshareable.clone() {
+        return Err(Failure::refused(&format!("cannot share {}", found.name), Refused { why }));
+    }
     answer(FolderTickets::of(&found.ticket))
 }
 

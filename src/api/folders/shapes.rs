@@ -129,6 +129,12 @@ pub struct Folder {
     pub gitignore: bool,
     /// Whether system litter is ignored, such as `.DS_Store`, `Thumbs.db` and the lock files of editors.
     pub ignore_litter: bool,
+    /// Whether `~/.cache` and the directories with a `CACHEDIR.TAG` are left out.
+    #[serde(default)]
+    pub exclude_caches: bool,
+    /// Whether its directory is read-only. It is then only backed up, and has no `.kith`.
+    #[serde(default)]
+    pub read_only_directory: bool,
     /// Paths that are excluded on this machine.
     pub excluded: Vec<String>,
     /// Paths that are synced although they are below an excluded one, or the folder is on demand.

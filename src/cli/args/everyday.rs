@@ -79,6 +79,12 @@ pub struct BackupArgs {
     /// Who stores it.
     #[command(flatten)]
     pub devices: Devices,
+    /// Leave out ~/.cache and directories with a CACHEDIR.TAG
+    #[arg(long, requires = "dir")]
+    pub exclude_caches: bool,
+    /// Only show its size, and what the rules leave out
+    #[arg(long, requires = "dir")]
+    pub dry_run: bool,
 }
 
 /// The arguments of `restore`.

@@ -244,6 +244,9 @@ pub struct FolderOptions {
     /// Whether to ignore .DS_Store, Thumbs.db, the lock files of editors and similar files
     #[arg(long, value_name = "BOOL")]
     pub ignore_litter: Option<bool>,
+    /// Whether to leave out ~/.cache and directories with a CACHEDIR.TAG
+    #[arg(long, value_name = "BOOL")]
+    pub exclude_caches: Option<bool>,
     /// The options of an encrypted replica.
     #[command(flatten)]
     pub policy: ReplicaPolicy,

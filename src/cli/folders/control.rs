@@ -152,6 +152,7 @@ pub fn set(client: &Client, one: &OneFolder, options: FolderOptions) -> Result<(
             history_max_bytes: options.history_max,
             gitignore: options.gitignore,
             ignore_litter: options.ignore_litter,
+            exclude_caches: options.exclude_caches,
         };
         client.reply(&op::set_folder(&ask))?;
         folder = around(client, &one.folder)?;
@@ -164,6 +165,7 @@ pub fn set(client: &Client, one: &OneFolder, options: FolderOptions) -> Result<(
             "history_max_bytes": folder.history.max_bytes,
             "gitignore": folder.gitignore,
             "ignore_litter": folder.ignore_litter,
+            "exclude_caches": folder.exclude_caches,
         });
         return print(&pretty(&serde_json::json!(Shaped::new(options))));
     }

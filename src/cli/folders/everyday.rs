@@ -15,9 +15,9 @@ use kith_text::program::{KITH, PROGRAM};
 use kith_text::typed::folded;
 use kith_text::{device_argument, folder_argument, in_shell};
 
-use super::naming::{self, absolute, lookup};
+use super::naming::{self, absolute};
 use super::sharing::{ACCEPT, outcomes};
-use super::{control, history, membership, recover, sharing};
+use super::{control, history, membership, preview, recover, sharing};
 use crate::cli::args::{
     AcceptArgs, BackupArgs, Flags, FolderMode, FolderOptions, OneFolder, RecoverArgs,
     ReplicaPolicy, RestoreArgs, RestoreOrRecoverArgs, ShowLive, SyncArgs,
@@ -52,7 +52,7 @@ pub fn sync(flags: &Flags, args: &SyncArgs, style: TerminalStyle) -> Result<(), 
             remedy,
         ));
     }
-    let folder = match existing(&client, dir)? {
+    let folder = match existing(&client, dir, false)? {
         Some(folder) => {
             check_mode(&folder, args.mode)?;
             if let Some(offer) = offer_for(&client.call(&op::folders())?, dir)? {
@@ -226,15 +226,28 @@ fn resolve(client: &Client, names: Vec<String>) -> Result<Vec<Device>, CliError>
     names.into_iter().map(device).collect()
 }
 
-/// The folder at a directory. A folder's name counts only if nothing here has that name.
-fn existing(client: &Client, dir: &Path) -> Result<Option<Folder>, CliError> {
+/// The folder at a directory. A folder's name counts only if nothing here has that name. A directory
+/// inside a synced folder is refused, unless it is wanted for a backup.
+fn existing(client: &Client, dir: &Path, is_backup: bool) -> Result<Option<Folder>, CliError> {
     let text =
         if naming::is_missing(dir) { dir.to_string_lossy().into_owned() } else { absolute(dir)? };
-    lookup(&naming::list(client)?, &text).is_ok().then(|| naming::whole(client, &text)).transpose()
+    let is_synced = |folder: &Folder| {
+        folder.members.is_empty() || folder.members.len() > folder.replicas().count()
+    };
+    match naming::locate(&naming::list(client)?, &text) {
+        Ok((around, is_root)) if is_root || !is_backup && is_synced(around) => {
+            naming::whole(client, &text).map(Some)
+        }
+        _ => Ok(None),
+    }
 }
 
 fn add(client: &Client, dir: &Path, mode: FolderMode) -> Result<Folder, CliError> {
     membership::create(client, dir, mode)?;
+    added(client, dir)
+}
+
+fn added(client: &Client, dir: &Path) -> Result<Folder, CliError> {
     let folder = naming::whole(client, &absolute(dir)?)?;
     print(&format!("added {}\n", sentence(&folder.name)))?;
     Ok(folder)
@@ -300,7 +313,13 @@ pub fn backup(flags: &Flags, args: &BackupArgs, style: TerminalStyle) -> Result<
         ));
     };
     let devices = resolve(&client, args.devices.names())?;
-    let folder = existing(&client, dir)?;
+    let folder = existing(&client, dir, true)?;
+    if args.dry_run {
+        return preview::backup(flags, dir, folder.as_ref(), args.exclude_caches);
+    }
+    if let Some(folder) = folder.as_ref().filter(|one| args.exclude_caches && !one.exclude_caches) {
+        exclude_caches(&client, folder)?;
+    }
     if devices.is_empty() {
         let folder =
             folder.filter(|folder| folder.replicas().next().is_some()).ok_or_else(|| {
@@ -338,13 +357,32 @@ pub fn backup(flags: &Flags, args: &BackupArgs, style: TerminalStyle) -> Result<
             &remedy,
         ));
     }
-    let folder = folder.map_or_else(|| add(&client, dir, FolderMode::default()), Ok)?;
+    let folder = match folder {
+        Some(folder) => folder,
+        None => {
+            membership::create_for_backup(&client, dir, args.exclude_caches)?;
+            added(&client, dir)?
+        }
+    };
     CliError::gravest(
         devices
             .iter()
             .map(|device| share(&client, &folder, device, FolderAccess::Encrypted, false)),
     )?;
     print(&format!("{KITH} backup shows whether it is complete\n"))
+}
+
+fn exclude_caches(client: &Client, folder: &Folder) -> Result<(), CliError> {
+    if folder.members.len() > folder.replicas().count() {
+        let name = folder_argument(&folder.name, folder.key());
+        return Err(CliError::usage(
+            "nothing was changed",
+            &format!("{name} is synced, and its caches would not be any more"),
+            &format!("if that is meant: {KITH} folder set {name} --exclude-caches true"),
+        ));
+    }
+    let options = FolderOptions { exclude_caches: Some(true), ..FolderOptions::default() };
+    control::set(client, &OneFolder { folder: folder.key().to_owned(), json: false }, options)
 }
 
 /// The folders after the latest saves in some of them were read, and had a moment to be uploaded.

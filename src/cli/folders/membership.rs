@@ -23,7 +23,25 @@ pub const MARKER: &str = ".kith";
 
 /// Adds an existing directory, and prints only warnings.
 pub fn create(client: &Client, dir: &Path, mode: FolderMode) -> Result<FolderTickets, CliError> {
-    let ask = AskFolder { create: Some(false), ..request(dir, mode)? };
+    register_existing(client, dir, request(dir, mode)?)
+}
+
+/// The same for a backup, which may have a directory that could not be synced.
+pub fn create_for_backup(
+    client: &Client,
+    dir: &Path,
+    exclude_caches: bool,
+) -> Result<(), CliError> {
+    let ask = AskFolder { backup: true, exclude_caches, ..request(dir, FolderMode::default())? };
+    register_existing(client, dir, ask).map(drop)
+}
+
+fn register_existing(
+    client: &Client,
+    dir: &Path,
+    ask: AskFolder,
+) -> Result<FolderTickets, CliError> {
+    let ask = AskFolder { create: Some(false), ..ask };
     if is_missing(dir) {
         let what = format!("cannot use {}", ask.path);
         let remedy = "check the spelling, or create the directory first";
@@ -70,12 +88,17 @@ fn request(dir: &Path, mode: FolderMode) -> Result<AskFolder, CliError> {
         create: None,
         merge: false,
         plain: false,
+        backup: false,
+        exclude_caches: false,
     })
 }
 
 /// Adds or joins the folder. Leaves it again if the daemon has used another directory than the one that the user sees.
 fn register(client: &Client, dir: &Path, ask: &AskFolder) -> Result<FolderTickets, CliError> {
     let added = client.call(&op::add_folder(ask))?;
+    if ask.backup && whole(client, &ask.path)?.read_only_directory {
+        return Ok(added);
+    }
     if !is_missing(&dir.join(MARKER)) {
         warn_of_directory(client, &ask.path)?;
         return Ok(added);

@@ -9,6 +9,7 @@ pub mod last_copies;
 mod matching;
 mod membership;
 mod naming;
+mod preview;
 mod recover;
 mod replicas;
 mod selection;

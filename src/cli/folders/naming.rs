@@ -113,7 +113,7 @@ pub fn path_or_name(client: &Client, path: &Path) -> Result<String, CliError> {
 }
 
 /// The folder, and whether the text names its root.
-fn locate<'a>(folders: &'a [Folder], text: &str) -> Result<(&'a Folder, bool), CliError> {
+pub fn locate<'a>(folders: &'a [Folder], text: &str) -> Result<(&'a Folder, bool), CliError> {
     let path = &expand_home(text.into());
     if !path.is_absolute() {
         match find(folders, text) {

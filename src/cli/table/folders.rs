@@ -185,10 +185,11 @@ pub fn reverted(done: &Reverted, dry_run: bool) -> String {
 pub fn folder_options(folder: &Folder) -> String {
     let mode = if folder.receive_only { "receive-only, " } else { "" };
     let cap = Some(folder.history.max_bytes).filter(|max| *max > 0).map_or("auto".into(), size);
+    let caches = if folder.exclude_caches { ", exclude-caches true" } else { "" };
     let Folder { confirm_deletes, gitignore, ignore_litter, .. } = folder;
     format!(
         "{mode}confirm-deletes {confirm_deletes}, history-max {cap}, gitignore {gitignore}, \
-         ignore-litter {ignore_litter}"
+         ignore-litter {ignore_litter}{caches}"
     )
 }
 

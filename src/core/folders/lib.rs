@@ -89,6 +89,7 @@ use self::replica::inheritance::{Inheritance, InheritedReplica};
 pub use self::requests::FOLDER_REQUEST;
 use self::requests::Requests;
 use self::restore::FolderRefusal;
+use self::sharing::{ShareRow, ShareState};
 use self::sharing::{Sharing, Surroundings};
 pub use self::status::FolderRow;
 use self::uploads::Uploads;
@@ -244,6 +245,14 @@ impl Folders {
     /// Whether this node is an encrypted replica of any folder.
     pub fn is_on_replica(&self) -> bool {
         self.access.is_replica(&self.home.me)
+    }
+
+    /// Whether a folder has a replica, and neither another member nor an offer that could bring one.
+    pub fn is_only_backed_up(&self, id: &FolderId) -> bool {
+        let is_offered =
+            |row: &ShareRow| row.share.is_some_and(|share| share.state != ShareState::Declined);
+        self.folders.get(id).is_some_and(Folder::is_only_backed_up)
+            && !self.shares(id).iter().any(is_offered)
     }
 
     /// Runs a function on the offers.

@@ -33,6 +33,9 @@ const MAPPED_EVERY: Duration = Duration::from_secs(60);
 const MAPPED_AFTER: Duration = Duration::from_secs(10);
 /// Work that is repeated without a known change rests this many times as long as it took.
 const REST_FACTOR: u32 = 10;
+/// The same for the polling of a folder whose changes no member waits for. A home directory nearly
+/// always needs polling, and takes long to scan.
+const LONE_REST_FACTOR: u32 = 200;
 /// A scan that takes this long may have met many new files.
 const SLOW_AFTER: Duration = Duration::from_secs(2);
 /// Number of large files that are hashed at once.
@@ -76,6 +79,8 @@ pub(super) struct Schedule {
     full_needed: bool,
     full_verifies: bool,
     full_took: Duration,
+    /// Whether the folder is only backed up.
+    pub is_lone: bool,
     mapped_at: Time,
     pub polling: Option<Polling>,
     pub setbacks: Setbacks,
@@ -107,6 +112,7 @@ impl Schedule {
             full_needed: true,
             full_verifies: false,
             full_took: Duration::ZERO,
+            is_lone: false,
             mapped_at: now + MAPPED_EVERY,
             polling: None,
             setbacks: Setbacks::default(),
@@ -361,7 +367,9 @@ impl Schedule {
         self.large_at = (!self.large.is_empty()).then_some(now);
         self.polling = self.polling.max(report.polling);
         if self.polling.is_some() || !report.unreadable.is_empty() {
-            self.poll_within(POLL_EVERY, now);
+            let rest =
+                if self.is_lone { self.full_took * LONE_REST_FACTOR } else { Duration::ZERO };
+            self.poll_within(POLL_EVERY.max(rest), now);
         }
         if report.rescan {
             self.rescan(now);

@@ -1,5 +1,6 @@
 //! Chooses the directory of an offered folder.
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
@@ -48,6 +49,7 @@ impl FolderStore {
         offer: &Offer,
         to: &Destination,
         AcceptMode { receive_only, gitignore, selection }: AcceptMode,
+        may_overlap: BTreeSet<FolderId>,
     ) -> Result<Folder, AddError> {
         let path = match to {
             Destination::Below(parent) => {
@@ -66,6 +68,9 @@ impl FolderStore {
             selection,
             create: true,
             merge: matches!(to, Destination::At { merge: true, .. }),
+            is_backup: false,
+            excludes_caches: false,
+            may_overlap,
         })
     }
 
@@ -74,7 +79,7 @@ impl FolderStore {
         let site = self.existing(&key.id())?;
         let folder = Folder { key, ..site.folder.clone() };
         site.tables().put_folder(&folder, &[(Item::Age, encode(&site.age_ms()))])?;
-        self.0.shared.watcher.forget(&site.root);
+        self.stop_watching(&site);
         self.install(folder)
     }
 
@@ -180,13 +185,15 @@ mod tests {
                 &offer(n, name),
                 &Destination::Below(parent.clone()),
                 AcceptMode::default(),
+                BTreeSet::new(),
             );
             assert_eq!(folder.unwrap().root(), parent.join(expected));
         }
         let at = |merge| Destination::At { path: parent.join("private"), merge };
-        let refused = store.accept(&offer(99, "x"), &at(false), AcceptMode::default());
+        let refused =
+            store.accept(&offer(99, "x"), &at(false), AcceptMode::default(), BTreeSet::new());
         assert!(matches!(refused, Err(AddError::NotEmpty(_))));
         assert!(!parent.join("private/.kith").exists());
-        store.accept(&offer(99, "x"), &at(true), AcceptMode::default()).unwrap();
+        store.accept(&offer(99, "x"), &at(true), AcceptMode::default(), BTreeSet::new()).unwrap();
     }
 }

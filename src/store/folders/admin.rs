@@ -12,13 +12,13 @@ use kith_folders::scan::ScanConditions;
 use kith_folders::state::{DamageState, FolderState};
 use kith_folders::status::StopReason;
 use kith_folders::{FOLDERS_MAX, FolderId, FolderKey};
-use kith_os::{Dir, canonical, name, path_bytes, rename, unless_gone};
+use kith_os::{Dir, canonical, is_writable, name, path_bytes, private, rename, unless_gone};
 use kith_pieces::names::{check_path, portable_path};
 
 use super::FolderStore;
 use super::guard::{MARKER, Privacy, marker_text, read_marker, resolved, write_marker};
 use super::root::holds_state;
-use super::site::{Options, Site};
+use super::site::{BackupOptions, Options, Site, detached_home};
 use super::tables::{Folder, Item};
 use crate::database::{DbError, encode};
 use crate::unix_ms;
@@ -123,6 +123,11 @@ pub struct NewFolder {
     pub create: bool,
     /// Whether it may have files that are no copy of this folder. They are then published.
     pub merge: bool,
+    /// Whether it is made for a backup. It may then be read-only.
+    pub is_backup: bool,
+    pub excludes_caches: bool,
+    /// The folders that it may contain or lie in.
+    pub may_overlap: BTreeSet<FolderId>,
 }
 
 pub(super) fn unusable(path: &Path) -> impl Fn(io::Error) -> AddError {
@@ -144,7 +149,7 @@ impl FolderStore {
         if new.selection.len() > EXCLUDED_MAX {
             return Err(AddError::TooManyExcluded);
         }
-        self.check_place(&path, &id)?;
+        self.check_place(&path, &id, &new.may_overlap)?;
         if new.create {
             std::fs::create_dir_all(&path).map_err(unusable(&path))?;
         }
@@ -155,7 +160,7 @@ impl FolderStore {
                 unusable(&path)(error)
             }
         })?;
-        self.check_place(&path, &id)?;
+        self.check_place(&path, &id, &new.may_overlap)?;
         let root = Dir::open(&path, &self.0.shared.faults).map_err(unusable(&path))?;
         if holds_state(&root).map_err(unusable(&path))? {
             return Err(AddError::Private(path));
@@ -163,7 +168,18 @@ impl FolderStore {
         if !new.merge && !self.is_vacant_or_copy(&root, &path, &id).map_err(unusable(&path))? {
             return Err(AddError::NotEmpty(path));
         }
-        mark(&root, &path, &id)?;
+        let tables = &self.0.shared.tables;
+        let detached = detached_home(tables, &id).filter(|_| new.is_backup && !is_writable(&path));
+        let backup =
+            BackupOptions { is_detached: detached.is_some(), excludes_caches: new.excludes_caches };
+        let home = match &detached {
+            Some(home) => {
+                private::create_dir_all(home).and_then(|()| Dir::open(home, &self.0.shared.faults))
+            }
+            None => Ok(root),
+        };
+        let home = home.map_err(unusable(&path))?;
+        mark(&home, &path, &id)?;
         let name = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
         let folder = Folder {
             key: new.key,
@@ -172,12 +188,16 @@ impl FolderStore {
             receive_only: new.receive_only,
             added_ms: unix_ms(),
         };
-        let tables = &self.0.shared.tables;
         // A folder that was here before keeps its history, and what was kept private stays so.
         let earlier = Options::load(tables, &id)?;
         let selection = new.selection.without(&earlier.selection.excluded);
-        let options =
-            Options { paused: false, confirm_deletes: new.confirm_deletes, selection, ..earlier };
+        let options = Options {
+            paused: false,
+            confirm_deletes: new.confirm_deletes,
+            selection,
+            backup,
+            ..earlier
+        };
         let earlier: FolderState = tables.item(&id, Item::State)?.unwrap_or_default();
         let state = FolderState { mass_changes: earlier.mass_changes, ..FolderState::joining() };
         let mut guard: super::guard::Saved = tables.item(&id, Item::Guard)?.unwrap_or_default();
@@ -186,7 +206,7 @@ impl FolderStore {
         let mut privacy =
             if is_new { Privacy::of_new_folder() } else { Privacy::load(tables, &id)? };
         privacy.ignoring.gitignore |= new.gitignore;
-        let synced_ms = super::guard::last_synced_ms(&root).map_err(unusable(&path))?;
+        let synced_ms = super::guard::last_synced_ms(&home).map_err(unusable(&path))?;
         let indexed_until_ms = match tables.item::<u64>(&id, Item::Generation)? {
             _ if is_new => synced_ms,
             Some(left_ms @ 1..) if left_ms == synced_ms && was_trusted => DamageState::UNTIL_LEFT,
@@ -215,19 +235,35 @@ impl FolderStore {
         Ok(folder)
     }
 
-    /// Checks that a directory overlaps with no other folder, and is not kith's own.
-    fn check_place(&self, path: &Path, id: &FolderId) -> Result<(), AddError> {
+    /// The other folders that a directory contains or lies in, with their roots. This does not block.
+    pub fn overlapping(&self, path: &Path, id: &FolderId) -> Vec<(FolderId, PathBuf)> {
+        let others = self.sites().into_iter().filter(|site| site.id != *id);
+        let roots = others.map(|site| (site.id, site.real_root.lock().clone()));
+        roots.filter(|(_, other)| path.starts_with(other) || other.starts_with(path)).collect()
+    }
+
+    /// Checks that a directory overlaps with no other folders than these, and is not kith's own.
+    fn check_place(
+        &self,
+        path: &Path,
+        id: &FolderId,
+        may_overlap: &BTreeSet<FolderId>,
+    ) -> Result<(), AddError> {
         if self.0.shared.private.iter().any(|private| path.starts_with(resolved(private))) {
             return Err(AddError::Private(path.to_owned()));
         }
-        let others = self
-            .sites()
-            .into_iter()
-            .filter(|site| site.id != *id)
-            .map(|site| site.real_root.lock().clone());
-        match others.into_iter().find(|other| path.starts_with(other) || other.starts_with(path)) {
-            Some(other) => Err(AddError::Nested { path: path.to_owned(), other }),
+        let mut others = self.overlapping(path, id).into_iter();
+        match others.find(|(other, root)| root == path || !may_overlap.contains(other)) {
+            Some((_, other)) => Err(AddError::Nested { path: path.to_owned(), other }),
             None => Ok(()),
+        }
+    }
+
+    pub(super) fn stop_watching(&self, site: &Site) {
+        self.0.shared.watcher.forget(&site.root);
+        // The other folder has used some of those watches.
+        if !self.overlapping(&site.root, &site.id).is_empty() {
+            self.0.shared.watcher.ask_for_scans();
         }
     }
 
@@ -237,7 +273,7 @@ impl FolderStore {
         let Some(site) = self.0.sites.write().remove(id) else {
             return Ok(());
         };
-        self.0.shared.watcher.forget(&site.root);
+        self.stop_watching(&site);
         if site.open_marked().is_ok()
             && let Err(error) = site.open_own("", false).and_then(|own| own.remove_file(MARKER))
         {
@@ -267,7 +303,10 @@ impl FolderStore {
                 [site.root.clone(), site.real_root.lock().clone()].map(|root| (root, &**site))
             })
             .collect();
-        let containing = |path: &Path| roots.iter().find(|(root, _)| path.starts_with(root));
+        let containing = |path: &Path| {
+            let around = roots.iter().filter(|(root, _)| path.starts_with(root));
+            around.max_by_key(|(root, _)| root.as_os_str().len())
+        };
         let mut path = PathBuf::new();
         // The names below a root. They may be ones that this system's paths cannot hold.
         let mut names: Vec<&OsStr> = Vec::new();
@@ -283,8 +322,17 @@ impl FolderStore {
                 path = resolved(&path);
             }
         }
+        // The names may lead into a folder inside that one.
+        let mut names = &names[..];
+        while let Some((name, rest)) = names.split_first()
+            && leads_to_root(&roots, &path, names)
+        {
+            path.push(name);
+            names = rest;
+        }
         let (root, site) = containing(&path).ok_or_else(unknown)?;
-        let below = path.strip_prefix(root).map_err(|_| unknown())?.iter().chain(names);
+        let below =
+            path.strip_prefix(root).map_err(|_| unknown())?.iter().chain(names.iter().copied());
         let names =
             site.spell(below.map(|name| name::of_relative(name.as_ref()).into_owned()).collect());
         let inside = portable_path(&names.join(&b'/')).map_err(|_| AddError::BadPath)?;
@@ -302,18 +350,25 @@ impl FolderStore {
     }
 
     /// Moves a folder's directory, or points the folder at a copy. The folder must be opened again afterwards.
-    pub fn relocate(&self, id: &FolderId, to: &Path) -> Result<Folder, AddError> {
+    pub fn relocate(
+        &self,
+        id: &FolderId,
+        to: &Path,
+        may_overlap: &BTreeSet<FolderId>,
+    ) -> Result<Folder, AddError> {
         let site = self.existing(id)?;
         let to = resolved(to);
         let _applying = site.applying.lock();
         let _placing = self.0.placing.lock();
-        self.check_place(&to, id)?;
+        self.check_place(&to, id, may_overlap)?;
         let from = resolved(&site.root);
         let target = unless_gone(Dir::open(&to, &self.0.shared.faults)).map_err(unusable(&to))?;
         let marker = target.as_ref().map(read_marker).transpose().map_err(unusable(&to))?.flatten();
         let exists = target.is_some();
         drop(target);
-        let renames = marker != Some(marker_text(id));
+        // A read-only directory has no marker, and is often replaced by a later snapshot.
+        let renames =
+            if site.detached.is_some() { !exists } else { marker != Some(marker_text(id)) };
         if renames {
             if site.open_marked().is_err() {
                 return Err(if exists { AddError::Occupied(to) } else { AddError::Missing(to) });
@@ -337,7 +392,7 @@ impl FolderStore {
             }
             return Err(error.into());
         }
-        self.0.shared.watcher.forget(&site.root);
+        self.stop_watching(&site);
         self.install(folder)
     }
 
@@ -348,7 +403,8 @@ impl FolderStore {
         let missing = matches!(site.open_marked(), Err(StopReason::RootMissing));
         if missing {
             std::fs::create_dir_all(&site.root).map_err(unusable(&site.root))?;
-            mark(&site.open_root().map_err(unusable(&site.root))?, &site.root, id)?;
+            let home = site.open_root().and_then(|root| site.home(&root));
+            mark(&home.map_err(unusable(&site.root))?, &site.root, id)?;
         }
         site.change_anchors(|anchors, _| {
             if missing {
@@ -395,6 +451,12 @@ impl FolderStore {
     ) -> Result<Arc<ScanConditions>, AddError> {
         Ok(self.existing(id)?.follow_gitignore(applies)?)
     }
+}
+
+/// Whether a root is below a directory, on the way that these names take from there.
+fn leads_to_root(roots: &[(PathBuf, &Site)], directory: &Path, names: &[&OsStr]) -> bool {
+    let mut below = roots.iter().filter_map(|(root, _)| root.strip_prefix(directory).ok());
+    below.any(|way| !way.is_empty() && names.starts_with(&Vec::from_iter(way)))
 }
 
 /// Gives a directory the marker of a folder, unless it has another's.

@@ -207,8 +207,7 @@ fn read_number(own: &Dir, name: &[u8]) -> io::Result<u64> {
     Ok(std::str::from_utf8(&text).ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0))
 }
 
-fn write_number(root: &Dir, name: &[u8], number: u64) -> io::Result<()> {
-    let own = root.child(OWN_DIRECTORY.as_bytes())?;
+fn write_number(own: &Dir, name: &[u8], number: u64) -> io::Result<()> {
     let file = unless_gone(own.open_writable(name))?.map_or_else(|| own.create_file(name), Ok)?;
     file.write_at(format!("{number:020}\n").as_bytes(), 0)
 }
@@ -232,11 +231,12 @@ impl Site {
     /// Opens the root if it has this folder's marker.
     pub fn open_marked(&self) -> Result<Dir, StopReason> {
         let root = self.open_root().map_err(disk_stop)?;
-        if read_marker(&root).map_err(disk_stop)? == Some(marker_text(&self.id)) {
-            Ok(root)
-        } else {
-            Err(StopReason::RootMissing)
-        }
+        let is_there = match self.detached {
+            // Without a marker, only its emptiness shows that it is a bare mount point.
+            Some(_) => !root.is_empty().map_err(disk_stop)?,
+            None => read_marker(&root).map_err(disk_stop)? == Some(marker_text(&self.id)),
+        };
+        if is_there { Ok(root) } else { Err(StopReason::RootMissing) }
     }
 
     /// Opens the root, compares it with the anchors and reads the rules.
@@ -261,20 +261,20 @@ impl Site {
     /// Returns the generation on the disk.
     fn observe_root(&self, guard: &mut Guard, root: &Dir) -> io::Result<u64> {
         let identity = identity(&root.meta()?, root.file_system()?);
+        let own = self.own_of(root)?;
         if !guard.compared {
-            self.compare_record(guard, root)?;
+            self.compare_record(guard, &own)?;
             guard.compared = true;
             // On a full disk, it could not be created when files are to be freed.
-            if unless_gone(root.child(OWN_DIRECTORY.as_bytes())?.stat(EXCLUSIONS))?.is_none()
-                && let Err(error) = write_number(root, EXCLUSIONS, guard.saved.exclusions)
+            if unless_gone(own.stat(EXCLUSIONS))?.is_none()
+                && let Err(error) = write_number(&own, EXCLUSIONS, guard.saved.exclusions)
             {
                 log::debug!("cannot count exclusions in {}: {error}", self.root.display());
             }
-            if let Err(error) = own::hide_from_git(root) {
+            if let Err(error) = own::hide_from_git(&own) {
                 log::debug!("git may list {OWN_DIRECTORY} in {}: {error}", self.root.display());
             }
         }
-        let own = root.child(OWN_DIRECTORY.as_bytes())?;
         let (generation, exclusions) =
             (read_number(&own, GENERATION)?, read_number(&own, EXCLUSIONS)?);
         let saved = &mut guard.saved;
@@ -297,7 +297,7 @@ impl Site {
         if guard.dirty {
             return Err(io::Error::other("the state of the folder's root is not saved"));
         }
-        write_number(&root, GENERATION, generation)?;
+        write_number(&self.own_of(&root)?, GENERATION, generation)?;
         guard.generation = generation;
         Ok(generation)
     }
@@ -310,7 +310,7 @@ impl Site {
             guard.saved.exclusions = guard.saved.exclusions.saturating_add(1);
             guard.dirty = true;
             self.publish(&mut guard);
-            write_number(&root, EXCLUSIONS, guard.saved.exclusions)
+            write_number(&self.own_of(&root)?, EXCLUSIONS, guard.saved.exclusions)
         });
         // The user may be leaving the paths out because the disk is full.
         if let Err(error) = counted {
@@ -322,9 +322,9 @@ impl Site {
     pub fn secure_exclusions(&self) -> io::Result<()> {
         let guard = self.guard.lock();
         let root = self.open_marked().map_err(|stop| io::Error::other(stop.to_string()))?;
-        let own = root.child(OWN_DIRECTORY.as_bytes())?;
+        let own = self.own_of(&root)?;
         if read_number(&own, EXCLUSIONS)? < guard.saved.exclusions {
-            write_number(&root, EXCLUSIONS, guard.saved.exclusions)?;
+            write_number(&own, EXCLUSIONS, guard.saved.exclusions)?;
         }
         own.open_writable(EXCLUSIONS)?.sync()?;
         own.sync()

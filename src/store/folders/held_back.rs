@@ -201,7 +201,7 @@ fn is_state_or_history(real: &Path) -> bool {
         || rest.iter().any(|name| name.eq_ignore_ascii_case(OWN_DIRECTORY))
 }
 
-fn read_rules(file: &Path, name: &str, rules: &mut RuleTree) -> io::Result<()> {
+pub(super) fn read_rules(file: &Path, name: &str, rules: &mut RuleTree) -> io::Result<()> {
     if let Some(real) = unless_gone(kith_os::canonical(file))?.filter(|real| real.is_file()) {
         let text = File::open(&real, Open::Read)?.read_at_most(RULES_BYTES_MAX + 1)?;
         rules.insert(name, vec![Rules::parse(&text).map_err(io::Error::other)?]);

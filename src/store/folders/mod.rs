@@ -18,6 +18,7 @@ mod accept;
 mod admin;
 mod applier;
 mod browsing;
+mod caches;
 mod conflicts;
 mod consistent;
 mod created;
@@ -36,6 +37,7 @@ mod listers;
 mod mapped;
 mod offers;
 mod partial;
+mod preview;
 mod root;
 mod rules_file;
 mod scanner;
@@ -90,11 +92,12 @@ pub use self::held_back::HeldBack;
 use self::history::History;
 pub use self::leftovers::{FoundFile, Leftovers, LostVersion, TrashedFile};
 pub use self::offers::{OFFERS_FILE, OffersFile};
+pub use self::preview::{BackupPreview, Omission};
 pub use self::rules_file::RulesFile;
 use self::scanner::Scanner;
 pub use self::selecting::Choice;
-pub use self::site::Options;
 pub(crate) use self::site::descend;
+pub use self::site::{BackupOptions, Options};
 use self::site::{Shared, Site};
 pub use self::skipped::SKIPPED_MAX;
 use self::snapshots::Snapshots;
@@ -121,7 +124,7 @@ pub struct FolderStore(Arc<Inner>);
 struct Inner {
     shared: Arc<Shared>,
     sites: RwLock<BTreeMap<FolderId, Arc<Site>>>,
-    /// Held while a folder gets its directory, so that no two overlap.
+    /// Held while a folder gets its directory, so that no two overlap unnoticed.
     placing: Mutex<()>,
 }
 

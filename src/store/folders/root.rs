@@ -14,6 +14,7 @@ use kith_os::{CAPABILITIES, Dir, FileSystem, Meta, is_gone, unless_gone};
 use kith_pieces::names::real;
 use parking_lot::Mutex;
 
+use super::caches::is_cache;
 use super::guard::{MARKER, identity};
 use super::site::Site;
 use crate::book_db::BOOK_FILE;
@@ -162,6 +163,9 @@ impl<'a> Root<'a> {
             let mut tested = site.abilities.lock();
             let abilities = match tested.filter(|(known, _)| *known == device) {
                 Some((_, abilities)) => abilities,
+                None if site.detached.is_some() => {
+                    tested.insert((device, Abilities::of(dir.file_system()?))).1
+                }
                 None => tested.insert((device, Abilities::test(&dir, dir.file_system()?)?)).1,
             };
             Ok(Place {
@@ -297,6 +301,10 @@ impl<'a> Root<'a> {
         if holds_state(&dir)? {
             self.site.keep_private(path);
             return Err(barred("it holds the state of a kith node"));
+        }
+        if self.site.options.lock().backup.excludes_caches && is_cache(&dir, &self.site.path(path))?
+        {
+            return Err(barred("it is a cache"));
         }
         let abilities = file_system.map_or(above.abilities, Abilities::of);
         Ok(Place {

@@ -52,6 +52,17 @@ pub struct Options {
     /// Whether each exclusion was made to free space. Version 0.5 did not save that.
     #[serde(skip)]
     pub frees_space: BTreeMap<String, bool>,
+    #[serde(skip)]
+    pub backup: BackupOptions,
+}
+
+/// The options of a folder that exists for its backups.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupOptions {
+    /// Whether [`OWN_DIRECTORY`] is in the state directory, because the root is read-only.
+    pub is_detached: bool,
+    /// Whether `~/.cache` and the directories with a `CACHEDIR.TAG` are left out.
+    pub excludes_caches: bool,
 }
 
 impl Options {
@@ -60,6 +71,7 @@ impl Options {
         let Selection { included, on_demand, excluded, freed } = &mut options.selection;
         (*on_demand, *included) = tables.item(id, Item::Selection)?.unwrap_or_default();
         (*freed, options.frees_space) = tables.item(id, Item::Freed)?.unwrap_or_default();
+        options.backup = tables.item(id, Item::Backup)?.unwrap_or_default();
         // An older version may have excluded a path since.
         included.retain(|path| !excluded.contains(path));
         freed.retain(|path| !excluded.contains(path) && !included.contains(path));
@@ -67,12 +79,13 @@ impl Options {
     }
 
     /// The items that must be saved together.
-    pub(super) fn items(&self) -> [(Item, Vec<u8>); 3] {
+    pub(super) fn items(&self) -> [(Item, Vec<u8>); 4] {
         let Selection { included, on_demand, freed, .. } = &self.selection;
         [
             (Item::Options, encode(self)),
             (Item::Selection, encode(&(on_demand, included))),
             (Item::Freed, encode(&(freed, &self.frees_space))),
+            (Item::Backup, encode(&self.backup)),
         ]
     }
 }
@@ -97,6 +110,8 @@ pub(super) struct Site {
     pub id: FolderId,
     pub folder: Folder,
     pub root: PathBuf,
+    /// The directory that has [`OWN_DIRECTORY`], if that is not the root.
+    pub detached: Option<PathBuf>,
     /// `root` with its links resolved, when its own lane last looked. Other folders must not wait for this disk.
     pub real_root: Mutex<PathBuf>,
     pub shared: Arc<Shared>,
@@ -153,6 +168,11 @@ pub(crate) fn descend(mut dir: Dir, path: &str, make: Option<bool>) -> io::Resul
     Ok(dir)
 }
 
+/// Where a folder with a read-only root has its [`OWN_DIRECTORY`]. None without a state directory.
+pub(super) fn detached_home(tables: &Tables, id: &FolderId) -> Option<PathBuf> {
+    Some(tables.directory()?.join("read-only").join(data_encoding::HEXLOWER.encode(&id.0)))
+}
+
 /// The listed name of the file that `name` opens, if that is another one.
 fn listed_alias(dir: &Dir, name: &[u8]) -> io::Result<Option<Vec<u8>>> {
     let id = dir.stat(name)?.id();
@@ -178,13 +198,15 @@ impl Site {
         let tables = &shared.tables;
         let state = tables.state(&id)?;
         let guard = Guard::load(tables, &id)?;
+        let options = Options::load(tables, &id)?;
         let site = Site {
             id,
+            detached: detached_home(tables, &id).filter(|_| options.backup.is_detached),
             root: folder.root(),
             real_root: Mutex::new(folder.root()),
             folder,
             activity: Arc::default(),
-            options: Mutex::new(Options::load(tables, &id)?),
+            options: Mutex::new(options),
             saving_options: Mutex::default(),
             ignoring: Mutex::new(guard.privacy.ignoring),
             guard: Mutex::new(guard),
@@ -274,9 +296,21 @@ impl Site {
         names
     }
 
+    /// The directory that has [`OWN_DIRECTORY`], given the open root.
+    pub fn home(&self, root: &Dir) -> io::Result<Dir> {
+        self.detached
+            .as_ref()
+            .map_or_else(|| root.reopen(), |home| Dir::open(home, &self.shared.faults))
+    }
+
+    /// Opens [`OWN_DIRECTORY`], given the open root.
+    pub fn own_of(&self, root: &Dir) -> io::Result<Dir> {
+        self.home(root)?.child(OWN_DIRECTORY.as_bytes())
+    }
+
     /// Opens a directory in [`OWN_DIRECTORY`], which must exist itself.
     pub fn open_own(&self, path: &str, make: bool) -> io::Result<Dir> {
-        descend(self.open_root()?.child(OWN_DIRECTORY.as_bytes())?, path, make.then_some(true))
+        descend(self.own_of(&self.open_root()?)?, path, make.then_some(true))
     }
 
     /// Saves changes of the index and the state of the core. If this fails, the next call writes them, too.

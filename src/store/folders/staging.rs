@@ -8,11 +8,11 @@ use std::cell::{LazyCell, OnceCell};
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
+use kith_folders::FolderId;
 use kith_folders::entry::Content;
 use kith_folders::event::WriteError;
 use kith_folders::index::{FolderPath, Row};
 use kith_folders::layout::Part;
-use kith_folders::{FolderId, OWN_DIRECTORY};
 use kith_os::{Dir, File, is_full, unless_gone};
 use sha2::{Digest, Sha256};
 
@@ -86,7 +86,7 @@ impl<'a> Staging<'a> {
         }
         let root =
             self.site.open_marked().map_err(|_| io::Error::other("the folder is missing"))?;
-        let dir = root.child(OWN_DIRECTORY.as_bytes())?.child_or_new(NEW.as_bytes(), true)?;
+        let dir = self.site.own_of(&root)?.child_or_new(NEW.as_bytes(), true)?;
         Ok(self.dir.get_or_init(|| dir))
     }
 

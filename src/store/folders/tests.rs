@@ -69,6 +69,9 @@ impl Bench {
         let bench =
             Bench::at(tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap());
         let new = NewFolder {
+            is_backup: false,
+            excludes_caches: false,
+            may_overlap: Default::default(),
             key: KEY,
             path: bench.path(""),
             receive_only: false,
@@ -137,11 +140,18 @@ impl Bench {
         let mut all = Vec::new();
         let mut last = Arc::default();
         let report =
-            self.store.scan(&self.id, 1, scope, &Default::default(), |event| match event {
-                Event::Found { found, .. } => all.extend(found),
-                Event::Conditions { conditions, .. } => last = conditions,
-                other => panic!("{other:?}"),
-            })?;
+            self.store.scan(
+                &self.id,
+                1,
+                scope,
+                &Default::default(),
+                false,
+                |event| match event {
+                    Event::Found { found, .. } => all.extend(found),
+                    Event::Conditions { conditions, .. } => last = conditions,
+                    other => panic!("{other:?}"),
+                },
+            )?;
         Ok((all, last, report))
     }
 

@@ -33,11 +33,11 @@ pub fn finish_recovery(
         UnfinishedRecovery::end(dir)?;
     }
     if let Some(recorded) = recovery.attributes_of_root().filter(|_| CAPABILITIES.modes) {
-        // A directory above the original may have been what kept other users out. So this one keeps
-        // its mode, and gets no access list.
+        // A directory above the original may have been what kept other users out. So this one never
+        // becomes more open than it is, and gets no access list.
         let extended = recorded.extended.iter().filter(|(name, _)| !name.starts_with(b"system."));
         let attributes = Attributes {
-            mode: top.meta()?.mode,
+            mode: top.meta()?.mode & (recorded.mode | OWNER_BITS),
             extended: extended.cloned().collect(),
             ..recorded
         };

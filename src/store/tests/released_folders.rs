@@ -70,7 +70,7 @@ impl Released {
             other => panic!("{other:?}"),
         };
         self.store
-            .scan(&KEY.id(), 1, Scope::Full { verify: false }, &Default::default(), note)
+            .scan(&KEY.id(), 1, Scope::Full { verify: false }, &Default::default(), false, note)
             .unwrap();
         (files, holds)
     }

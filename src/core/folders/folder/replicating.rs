@@ -79,6 +79,12 @@ impl Folder {
         }
     }
 
+    /// Whether it has a replica, and no other member.
+    pub fn is_only_backed_up(&self) -> bool {
+        !self.replicas.ids().is_empty()
+            && self.view().member_ids().iter().all(|id| *id == self.rights.me)
+    }
+
     /// A scan has read attributes.
     pub fn attributes_scanned(&mut self, scan: u64, scanned: ScannedAttributes) {
         if self.schedule.is_running(scan) {

@@ -214,6 +214,7 @@ impl Folder {
         let put_off = report.moving.iter().chain(&report.large);
         let put_off = put_off.map(|target| target.path.clone()).collect();
         let unreadable = report.unreadable.iter().cloned().collect();
+        self.schedule.is_lone = self.is_only_backed_up();
         let scope = self.schedule.end(scan, report, turn.now);
         let full = matches!(scope, Some(Scope::Full { .. }));
         for found in self.publisher.departures.release(&mut self.schedule, turn.now) {

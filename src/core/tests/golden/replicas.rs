@@ -1,6 +1,7 @@
 //! Encrypted replicas: frames, messages, the stored format, and what members and hosts save.
 
 use kith_core::wire::Frame;
+use kith_folders::attributes::{Attributes, Form, Special};
 use kith_folders::entry::{Content, Entry, Kind};
 use kith_folders::frame::FolderFrame;
 use kith_folders::replica::cipher::{Cipher, ObjectKind, Sealer, StorageKey, Unsealer};
@@ -12,7 +13,7 @@ use kith_folders::replica::protocol::{
     DatedRecord, Denial, Greeting, Object, ReplicaRequest, ReplicaResponse, ReplicaSummary, binding,
 };
 use kith_folders::replica::record::{
-    Condition, LogHead, LogRecord, RecordContent, RecordHeader, StoredEntry,
+    Condition, LogHead, LogRecord, RecordContent, RecordHeader, Recorder, StoredEntry,
 };
 use kith_folders::replica::status::{Incident, ReplicaMemo};
 use kith_folders::{FolderId, FolderKey, Version};
@@ -20,7 +21,7 @@ use kith_streams::StreamTarget;
 
 use crate::{
     ALICE, BOB, NOW_MS, blob, check, check_bytes, check_frames, check_postcard, from_postcard,
-    list, text,
+    list, released, text,
 };
 
 const KEY: FolderKey = FolderKey::Write([0x77; 32]);
@@ -49,7 +50,7 @@ fn record() -> LogRecord {
     let (writers, device) = (SecretKey::of_folder(&KEY), SecretKey::from_seed(&[1; 32]));
     let grant = from_postcard(&[&[2; 32][..], &[3; 32], &[48], &[4; 48]].concat());
     let header = RecordHeader {
-        format: 1,
+        format: 2,
         folder: KEY.id(),
         after: HEAD,
         base: 2,
@@ -144,7 +145,7 @@ fn the_stored_format_of_a_replica_keeps_its_bytes() {
             ("public-keys", [keys.writers, keys.readers, keys.recovery].concat()),
             (
                 "names",
-                [ObjectKind::Piece, ObjectKind::List]
+                [ObjectKind::Piece, ObjectKind::List, ObjectKind::Table]
                     .map(|kind| cipher().name(kind, &[0xc7; 32]))
                     .concat(),
             ),
@@ -175,11 +176,26 @@ fn the_stored_format_of_a_replica_keeps_its_bytes() {
         .map(|condition| {
             (text("a/b"), StoredEntry { entry: entry.clone(), key: [6; 8], condition })
         });
+    let special = |special| Some(Form::Special { modified_ns: -300, special });
+    let forms = [
+        None,
+        Some(Form::File { inode: None }),
+        Some(Form::File { inode: Some(300) }),
+        Some(Form::Directory { modified_ns: -300 }),
+        special(Special::Pipe),
+        special(Special::Character(1, 300)),
+        special(Special::Block(8, 300)),
+    ];
+    let extended = || vec![(b"user.a".to_vec(), vec![0xff])];
+    let attributes =
+        |form| Attributes { form, mode: 0o4755, user: 1, group: 2, extended: extended() };
     let body = RecordContent {
         keys: list([STORAGE_KEY]),
         barred: list([BOB]),
         changes: list(changes),
         digest: 300,
+        recorder: Some(Recorder { id: ALICE, name: text("alice") }),
+        attributes: list(forms.map(|form| (text("a/b"), form.map(attributes)))),
     };
     check_postcard("replica-record", &[("body", body)]);
 }
@@ -208,4 +224,12 @@ fn what_is_saved_about_a_replica_keeps_its_bytes() {
             HostState { keep_s: 300, max_bytes: Some(1), age_s: 2, missing: 3, damaged_ms: 4 },
         )],
     );
+}
+
+#[test]
+fn a_record_of_format_1_still_opens() {
+    let request = from_postcard(&released("replica-format-1")[0].1);
+    let ReplicaRequest::Append(record) = request else { panic!("{request:?}") };
+    assert!(record.header.format == 1 && record.is_valid());
+    assert_eq!(record.open(&cipher(), &mut Unsealer::default()), Some(RecordContent::default()));
 }

@@ -24,6 +24,7 @@ use super::super::root::{CASE_CLASH, NO_LINKS, Place};
 use super::super::stamp::{DIRECTORY, is_as_it_was, provisional, stamp, stamp_of_placed};
 use super::in_use::judge;
 use super::journal::Planned;
+use super::read_only::Opened;
 use super::stage::{Location, Role, temporary_name};
 use super::{Applier, Done, Failure, USES_MAX};
 use crate::paths;
@@ -69,6 +70,7 @@ impl Applier<'_> {
                 Err(Failure::Changed)
             };
         };
+        let _opened = Opened::of(&place.dir)?;
         self.lock_record(change, None)?;
         super::foreign::make_way(self.site, &place, change)?;
         if is_companion(&place.dir, &change.path)? && (kind.has_content() || change.known.is_some())

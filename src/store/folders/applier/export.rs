@@ -3,7 +3,7 @@
 use std::io::ErrorKind;
 
 use kith_folders::entry::Kind;
-use kith_os::{Dir, unless_gone};
+use kith_os::{Dir, private, unless_gone};
 use kith_pieces::names::{real, real_target};
 
 use super::super::site::descend;
@@ -22,7 +22,8 @@ impl Applier<'_> {
         path: &str,
     ) -> Result<(), Failure> {
         let directory = paths::from_text(directory);
-        std::fs::create_dir_all(&directory)?;
+        // The files may get their modes back, and a directory above may have kept others out.
+        private::create_dir_all(&directory)?;
         let (above, name) = split(path);
         let name = real(name);
         let dir = descend(Dir::open(&directory, &self.site.shared.faults)?, above, Some(false))?;

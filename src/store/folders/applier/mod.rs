@@ -9,6 +9,7 @@ mod in_use;
 mod journal;
 mod litter;
 mod pool;
+mod read_only;
 mod rename;
 mod stage;
 mod subtree;
@@ -114,11 +115,7 @@ impl<'a> Applier<'a> {
             StopReason::RootMissing => Failure::Refused("the folder is missing"),
             StopReason::Rules(why) | StopReason::Disk(why) => Failure::Disk(io::Error::other(why)),
         })?;
-        let staging = root
-            .top
-            .dir
-            .child(kith_folders::OWN_DIRECTORY.as_bytes())?
-            .child_or_new(NEW.as_bytes(), true)?;
+        let staging = site.own_of(&root.top.dir)?.child_or_new(NEW.as_bytes(), true)?;
         Ok(Applier {
             root,
             site,
@@ -307,7 +304,9 @@ impl<'a> Applier<'a> {
         for path in directories.iter().filter(|path| !root.conditions.filter.skips(path, true)) {
             let (above, name) = split(path);
             let remove = || {
-                Ok(!packed::fills(site, path)? && root.place(above)?.dir.remove_dir(&real(name))?)
+                let place = root.place(above)?;
+                let _opened = read_only::Opened::of(&place.dir)?;
+                Ok(!packed::fills(site, path)? && place.dir.remove_dir(&real(name))?)
             };
             match remove()
                 .and_then(|removed| Ok(removed || litter::sweep(&root, path)? && remove()?))

@@ -24,6 +24,9 @@ pub(in crate::folders) fn hide_conflict_copy(site: &Site, path: &str) -> io::Res
 /// Keeps `git clean -xdf` away from the history of a folder that is a work tree. That command spares
 /// only directories that are repositories, so kith's own gets a link to the real one.
 pub(in crate::folders) fn shield_own_directory(site: &Site) -> io::Result<()> {
+    if site.detached.is_some() {
+        return Ok(());
+    }
     let own = site.open_root()?.child(OWN_DIRECTORY.as_bytes())?;
     // Without the line, older versions of git would stage the directory as a submodule.
     if add(site, GIT, &format!("/{OWN_DIRECTORY}/"))?

@@ -4,12 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
+use kith_folders::OWN_DIRECTORY;
 use kith_folders::entry::Content;
 use kith_folders::git::{Class, EXCLUDE, GitFile, is_in_git, local};
 use kith_folders::index::{Stamp, join};
+use kith_os::path_from;
 use kith_pieces::names::real_path;
 use parking_lot::Mutex;
 
+use super::super::guard::MARKER;
 use super::super::root::Root;
 use super::super::site::Site;
 use super::super::stamp::stamp;
@@ -115,8 +118,22 @@ fn edit_if_needed(root: &Root, path: &str, add: impl Fn(&[u8]) -> Vec<u8>) -> io
     if add(&local::shared(&text)) == text {
         return Ok(());
     }
+    if is_left_to_another_folder(root.site, path)? {
+        return Ok(());
+    }
     let _applying = root.site.applying.lock();
     edit(root, path, add)
+}
+
+/// Whether this folder is only backed up, and cannot or must not edit a file. If the file is in
+/// a second folder, each would undo the lines of the other.
+fn is_left_to_another_folder(site: &Site, path: &str) -> io::Result<bool> {
+    let file = site.path(path);
+    let mut others = file.ancestors().skip(1).filter(|above| *above != site.root);
+    let is_shared =
+        others.any(|above| above.join(OWN_DIRECTORY).join(&*path_from(MARKER)).exists());
+    Ok(site.detached.is_some()
+        || is_shared && site.tables().members(&site.id).map_err(io::Error::other)?.is_empty())
 }
 
 /// Replaces the local lines of a file. It keeps its date, so this makes no new version.

@@ -179,7 +179,7 @@ impl Site {
     /// Follows the renames that the system has reported. They also cover a file that was replaced just
     /// before, so that it has no marks of its own yet.
     pub fn observe_renames(&self, path: &str) -> Option<Arc<ScanConditions>> {
-        let origin = |path: &PathBuf| self.shared.watcher.take_origin(path);
+        let origin = |path: &PathBuf| self.shared.watcher.take_origin(path, &self.root);
         let names = std::iter::successors(origin(&self.path(path)), origin);
         let names = Vec::from_iter(
             names.filter_map(|name| paths::shared(name.strip_prefix(&self.root).ok()?).ok()),

@@ -24,8 +24,7 @@ pub(super) struct Loss {
 }
 
 /// Lets git ignore the directory, in case the folder is a repository or lies in one.
-pub(super) fn hide_from_git(root: &Dir) -> io::Result<()> {
-    let own = root.child(OWN_DIRECTORY.as_bytes())?;
+pub(super) fn hide_from_git(own: &Dir) -> io::Result<()> {
     let name = GIT_RULES_FILE.as_bytes();
     let file = match unless_gone(own.stat(name))? {
         Some(meta) if meta.bytes > 0 => return Ok(()),
@@ -42,7 +41,8 @@ impl Site {
         let guard = &mut *self.guard.lock();
         let earlier = guard.loss.take();
         let Some(root) = unless_gone(self.open_root())? else { return Ok(()) };
-        if unless_gone(root.stat(OWN_DIRECTORY.as_bytes()))?.is_some()
+        let home = self.home(&root)?;
+        if unless_gone(home.stat(OWN_DIRECTORY.as_bytes()))?.is_some()
             || !guard.saved.anchors.is_root(identity(&root.meta()?, root.file_system()?))
             || root.is_empty()?
         {
@@ -60,6 +60,6 @@ impl Site {
             "{OWN_DIRECTORY} was removed from {}, with the history in it",
             self.root.display()
         );
-        write_marker(&root, &self.id)
+        write_marker(&home, &self.id)
     }
 }

@@ -27,8 +27,7 @@ struct Record {
     privacy: Privacy,
 }
 
-fn read_record(root: &Dir) -> io::Result<Option<Vec<u8>>> {
-    let own = root.child(OWN_DIRECTORY.as_bytes())?;
+fn read_record(own: &Dir) -> io::Result<Option<Vec<u8>>> {
     // While the record is replaced, the next one is complete, and may get the name at any moment.
     for name in [RECORD, NEXT_RECORD, RECORD] {
         if let Some(file) = unless_gone(own.open_file(name))? {
@@ -40,7 +39,9 @@ fn read_record(root: &Dir) -> io::Result<Option<Vec<u8>>> {
 
 /// What the record in a folder keeps from other devices, and how to recognize that after a rename.
 pub(in crate::folders) fn recorded_privacy(root: &Dir) -> io::Result<(Filter, Marks)> {
-    let Some(bytes) = read_record(root)? else { return Ok(Default::default()) };
+    let Some(bytes) = read_record(&root.child(OWN_DIRECTORY.as_bytes())?)? else {
+        return Ok(Default::default());
+    };
     let record =
         decode::<Record>(&bytes).ok_or_else(|| io::Error::other("its record is damaged"))?;
     let filter = Filter {
@@ -57,8 +58,8 @@ pub(in crate::folders) fn recorded_privacy(root: &Dir) -> io::Result<(Filter, Ma
 
 impl Site {
     /// Compares the record with the state. If the record is newer, what it kept private stays so.
-    pub(super) fn compare_record(&self, guard: &mut Guard, root: &Dir) -> io::Result<()> {
-        let bytes = read_record(root)?;
+    pub(super) fn compare_record(&self, guard: &mut Guard, own: &Dir) -> io::Result<()> {
+        let bytes = read_record(own)?;
         // The state is saved first, so a record that a crash has cut short has nothing to add.
         let record = bytes.and_then(|bytes| decode::<Record>(&bytes));
         match record.filter(|record| record.folder == self.id) {
@@ -92,7 +93,7 @@ impl Site {
     /// Brings the record up to date with the saved state. A folder that keeps nothing private needs none.
     pub(super) fn write_record(&self, guard: &Guard) -> io::Result<()> {
         let root = self.open_marked().map_err(|_| io::Error::other("the folder is missing"))?;
-        let own = root.child(OWN_DIRECTORY.as_bytes())?;
+        let own = self.own_of(&root)?;
         let remove = |name| unless_gone(own.remove_file(name)).map(drop);
         if !self.filter(guard, RuleVersions::Replaced).has_rules()
             && !guard.privacy.ignoring.gitignore

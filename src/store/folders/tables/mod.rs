@@ -118,6 +118,8 @@ pub(super) enum Item {
     Named = 28,
     /// Whether new records of linked work trees are synced. Up to format 9, none was.
     SyncsRecords = 29,
+    /// The options that only backups have.
+    Backup = 30,
     /// The rule files, the options for ignoring, and how to recognise private files.
     Privacy = 12,
 }
