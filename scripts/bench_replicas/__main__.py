@@ -5,6 +5,7 @@ Run it as scripts/bench.sh replicas. It needs root. restic's server is `rclone s
   tree, file   the first upload of a source tree, and of an incompressible file, over a slow line with delay
   changes      then a rename, a copy and a five-byte edit of that file (implies file)
   recovery     of that tree or file over the line, beside `restic restore` (implies both, unless one is selected)
+  space        the stored size of ten successive database dumps and of an incompressible file, beside restic
   restart      a start of the member, and `folder versions`, with very many unchanged files
   crossing     a saved file crosses the replica on loopback, between members that cannot connect to each other
   memory       the replica's memory with very many objects
@@ -34,6 +35,7 @@ import uploads  # noqa: E402
 from crossing import LocalReplica, Loopback, crossing  # noqa: E402
 from many_files import restart  # noqa: E402
 from many_objects import memory  # noqa: E402
+from space import space  # noqa: E402
 from stores import Member, Replica, Restic, Store, Untrusted  # noqa: E402
 from workloads.header import header, output  # noqa: E402
 from workloads.inputs import Inputs  # noqa: E402
@@ -44,7 +46,7 @@ from workloads.rounds import turns  # noqa: E402
 from workloads.waiting import Failed  # noqa: E402
 
 SYSTEMS: dict[str, type[Store]] = {"replica": Replica, "member": Member, "syncthing": Untrusted, "restic": Restic}
-WORKLOADS = ["tree", "file", "changes", "recovery", "restart", "crossing", "memory"]
+WORKLOADS = ["tree", "file", "changes", "recovery", "space", "restart", "crossing", "memory"]
 PROGRAMS = {"syncthing": ["syncthing"], "restic": ["restic", "rclone"], "crossing": ["nft"]}
 S = TypeVar("S", bound=Store)
 
@@ -82,7 +84,7 @@ def arguments() -> argparse.Namespace:
         if "recovery" in args.what:
             args.what |= {"tree", "file"}
         else:
-            args.only = ["replica"]
+            args.only = ["replica", "restic"] if "space" in args.what and "restic" in args.only else ["replica"]
     return args
 
 
@@ -130,6 +132,14 @@ def over_home_line(report: Report, args: argparse.Namespace) -> None:
         record(table, "restart", "replica", rows)
 
 
+def stored_sizes(report: Report, args: argparse.Namespace) -> None:
+    table = report.table("Stored size.", "restic")
+    with tempfile.TemporaryDirectory(dir=args.dir, prefix="bench") as directory:
+        workload = partial(space, inputs=Inputs(Path(directory), args.tree, args.tree_files), mib=args.mib)
+        for system in turns(args, ["replica", "restic"]) if "space" in args.what else []:
+            record(table, "space", system, trial(SYSTEMS[system], Line(Shape(1000, 1)), workload, args))
+
+
 def over_loopback(report: Report, args: argparse.Namespace) -> None:
     table = report.table("Over loopback.")
     workloads: dict[str, Callable[[Replica], uploads.Rows]] = {
@@ -152,6 +162,7 @@ def main() -> None:
     report = Report()
     try:
         over_home_line(report, args)
+        stored_sizes(report, args)
         over_loopback(report, args)
     finally:
         procs.stop(*procs.children)

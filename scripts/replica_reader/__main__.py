@@ -36,7 +36,7 @@ def recover(directory: Path, target: Path, at_ms: int | None) -> list[str]:
     target.mkdir(mode=0o700, parents=True, exist_ok=True)
     if any(target.iterdir()):
         raise Invalid(f"{target} is not empty")
-    write_tree(target, state, Objects(directory, history.keyring), problems)
+    write_tree(target, state, history.attributes(last), Objects(directory, history.keyring), problems)
     return problems
 
 

@@ -58,9 +58,10 @@ class Daemon:
 def describe(path: Path) -> tuple[object, ...]:
     if path.is_symlink():
         return "link", os.readlink(path)
-    if path.is_dir():
-        return ("directory",)
-    return "file", bool(path.stat().st_mode & 0o100), path.stat().st_mtime_ns, path.read_bytes()
+    about = path.stat()
+    extended = sorted((name, os.getxattr(path, name)) for name in os.listxattr(path) if name.startswith("user."))
+    content = (about.st_nlink, path.read_bytes()) if path.is_file() else None
+    return about.st_mode, about.st_uid, about.st_gid, about.st_mtime_ns, extended, content
 
 
 def snapshot(folder: Path) -> Snapshot:

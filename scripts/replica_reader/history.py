@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from attributes import Attributes
 from contents import read_contents
 from encoding import Invalid
 from keys import Keyring, RecoveryCode
@@ -97,6 +98,14 @@ class History:
             paths = self.before(last.base) | paths
         kept = (change for change in paths.values() if change.condition is not Condition.DROPPED)
         return [change for change in kept if change.kind is not Kind.DELETED]
+
+    def attributes(self, last: Record) -> dict[str, Attributes]:
+        """The last attributes of each path that has its own. `state` reports the records that fail."""
+        paths: dict[str, Attributes | None] = {}
+        for number in sorted(number for number in self.records if number <= last.number):
+            with suppress(Invalid):
+                paths.update(self.records[number].body(self.keyring).attributes)
+        return {path: own for path, own in paths.items() if own}
 
     def before(self, base: int) -> dict[str, Change]:
         """The earlier changes, which a damaged checkpoint may have repeated."""

@@ -64,12 +64,18 @@ class Keyring:
         self.keys[derive(key, "replica-key-id", 8)] = key
 
     def subkey(self, key_id: bytes, purpose: str) -> bytes:
-        if key_id not in self.keys:
+        key = self.keys.get(key_id) or self.keys.get(bytes(byte ^ 0xFF for byte in key_id))
+        if not key:
             raise Invalid(f"the key {key_id.hex()} is missing")
-        return derive(self.keys[key_id], purpose, 32)
+        return derive(key, purpose, 32)
 
-    def object_name(self, key_id: bytes, is_list: bool, plain_hash: bytes) -> bytes:
-        return hmac.digest(self.subkey(key_id, "replica-naming"), bytes([is_list]) + plain_hash, "sha256")[:16]
+    def is_chunked(self, key_id: bytes) -> bool:
+        """Whether the id of a known key is the inverted one."""
+        return key_id not in self.keys
+
+    def object_name(self, key_id: bytes, is_root_of_pieces: bool, plain_hash: bytes) -> bytes:
+        kind = 1 + self.is_chunked(key_id) if is_root_of_pieces else 0
+        return hmac.digest(self.subkey(key_id, "replica-naming"), bytes([kind]) + plain_hash, "sha256")[:16]
 
     def unseal(self, key_id: bytes, sealed: bytes, context: bytes) -> bytes:
         key = self.subkey(key_id, "replica-encryption")

@@ -2,6 +2,7 @@
 
 from enum import Enum
 
+import attributes
 from encoding import Decoder, Invalid
 from keys import PLAIN_MAX, Keyring, label, sha256
 from nacl.exceptions import CryptoError
@@ -53,12 +54,16 @@ class Change:
 
 
 class Body:
-    def __init__(self, plain: bytes) -> None:
+    def __init__(self, plain: bytes, record_format: int) -> None:
         source = Decoder(plain)
         self.keys = source.items(lambda: source.fixed(32))
         self.barred = source.items(lambda: source.fixed(32))
         self.changes = source.items(lambda: Change(source))
         self.digest = source.unsigned()
+        self.attributes: list[tuple[str, attributes.Attributes | None]] = []
+        if record_format > 1:
+            self.recorder = (source.fixed(32), source.text()) if source.choice(2) else None
+            self.attributes = source.items(lambda: (source.text(), attributes.decode(source)))
         source.finish()
 
 
@@ -67,7 +72,8 @@ class Record:
         source = Decoder(data)
         self.arrival_ms = source.unsigned()
         start = source.position
-        if source.fixed(1) != b"\x01":
+        (self.format,) = source.fixed(1)
+        if self.format not in (1, 2):
             raise Invalid("unknown format")
         self.folder = source.fixed(16)
         self.number = source.unsigned()
@@ -96,7 +102,7 @@ class Record:
             raise Invalid("wrong signature") from error
 
     def body(self, keyring: Keyring) -> Body:
-        return Body(keyring.unseal(self.key_id, self.sealed, self.header))
+        return Body(keyring.unseal(self.key_id, self.sealed, self.header), self.format)
 
     def changes(self, keyring: Keyring) -> list[Change]:
         changes = self.body(keyring).changes
