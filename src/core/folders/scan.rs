@@ -109,6 +109,8 @@ pub struct ScanReport {
     pub unreadable: Vec<FolderPath>,
     /// The first of them that the user would miss, each with the reason.
     pub errors: Vec<(FolderPath, String)>,
+    /// Those of them whose cause does not pass by itself, so that they are reported at once.
+    pub lasting: Vec<FolderPath>,
     /// Number of further such paths.
     pub more_errors: usize,
     /// Whether this or an earlier scan has left out a file that no rule ignores, for any reason.

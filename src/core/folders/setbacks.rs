@@ -95,6 +95,11 @@ impl Setbacks {
         };
         let errors = report.errors.iter().map(|(path, why)| (path, why.as_str()));
         self.unreadable.scanned(errors.collect(), was_tried, now);
+        for path in &report.lasting {
+            if let Some(streak) = self.unreadable.0.get_mut(path) {
+                streak.lasted = streak.lasted.max(UNREADABLE_AFTER);
+            }
+        }
         self.torn.scanned(report.torn.iter().map(|path| (path, "")).collect(), was_tried, now);
         if is_full {
             self.unfollowed = report.more_errors;

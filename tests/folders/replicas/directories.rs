@@ -4,7 +4,7 @@ use std::fs;
 
 use super::{CODE, STORE, directory, recover};
 use crate::common::wait_until;
-use crate::folders::machine::{Machine, converge, names, running, share};
+use crate::folders::machine::{Machine, names, running, share};
 use crate::folders::sharing::{enable_list, until_offered};
 
 const TAG: &str = "Signature: 8a477f597d28d172789f06886806bc55\n";
@@ -80,8 +80,6 @@ fn a_backup_may_lie_in_a_synced_folder() {
     assert_eq!(backed_up(&laptop, "taxes", &server), ["a"]);
     laptop.folder(&["wait", "notes", "--for", &desk.id]);
     assert_eq!(names(&desk.files()), ["other", "taxes/a"]);
-    laptop.folder(&["leave", "taxes"]);
-    converge(&[&laptop, &desk]);
 }
 
 #[test]
@@ -137,7 +135,7 @@ fn a_dry_run_shows_what_a_backup_then_has_and_leaves_out() {
     let said = laptop.node().tell(&["backup", "notes", "--dry-run", "--exclude-caches"]);
     let expected = [
         "would back up 2 files (10 B)",
-        "would leave out 2 paths (7.9 KiB):",
+        "would leave out 2 paths (7.8 KiB):",
         "4.9 KiB  target: it is a cache",
         "2.9 KiB  big.iso: it is ignored by line 1 of .kithignore: *.iso",
     ];

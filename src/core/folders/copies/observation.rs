@@ -135,7 +135,15 @@ pub struct Observation {
 
 impl Observation {
     /// Takes a later summary. If the entries differ, nobody is known to have them.
-    pub(crate) fn update(&mut self, summary: Summary) {
+    pub(crate) fn update(&mut self, mut summary: Summary) {
+        // A time is late by as long as its message took, so a repetition must not move it.
+        if let Some((new_ms, old_ms)) =
+            summary.unpublished.since_ms.as_mut().zip(self.summary.unpublished.since_ms)
+            && summary.mark == self.summary.mark
+            && *new_ms <= old_ms.saturating_add(SLACK_MS)
+        {
+            *new_ms = old_ms.min(*new_ms);
+        }
         if !summary.is_like(&self.summary) {
             self.copied_to.clear();
             self.reopen();
@@ -174,5 +182,22 @@ impl Observation {
     /// Whether it was last heard too long ago to count as a copy.
     pub fn is_silent(&self, unix_ms: u64) -> bool {
         (1..unix_ms.saturating_sub(SILENCE_MAX_MS)).contains(&self.summary.heard_ms)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_delayed_repetition_does_not_make_an_unpublished_save_younger() {
+        let mut one = Observation::default();
+        let mut hear = |mark, since_ms| {
+            let unpublished = Unpublished { since_ms: Some(since_ms), is_unreadable: false };
+            one.update(Summary { mark, unpublished, ..Summary::default() });
+            one.summary.unpublished.since_ms
+        };
+        assert_eq!([hear(1, 1_000), hear(1, 1_900), hear(1, 990)], [1_000, 1_000, 990].map(Some));
+        assert_eq!([hear(2, 1_500), hear(2, 9_000)], [1_500, 9_000].map(Some));
     }
 }

@@ -146,6 +146,7 @@ impl Scanner<'_> {
                  delete {ALTERNATES}, which names {lender:?}"
             );
             self.report.add_error(path, &why);
+            self.report.lasting.push(path.into());
         }
         Ok(())
     }

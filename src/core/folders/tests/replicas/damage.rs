@@ -33,7 +33,7 @@ impl Sweep {
         // A small disk gets small packs, so there are several, and the finished ones have indexes.
         bench.disk.lock().capacity = Some(4_000_000);
         let mut states = Vec::new();
-        for (step, length) in (0..).zip([2 * PIECE + 9, 5_000, 1, 9_000, 300, 0, 70]) {
+        for (step, length) in (0..).zip([PIECE + 9, PIECE, 1, 9_000, 300, 0, 70]) {
             bench.pass(10).unwrap();
             match step {
                 2 => bench.rekey().unwrap(),

@@ -35,6 +35,8 @@ pub struct Replica {
     pub puts_max: Option<usize>,
     /// Number of objects that it was sent.
     pub objects: usize,
+    /// The names of those objects.
+    pub names: std::collections::BTreeSet<[u8; 16]>,
     /// Number of records without keys that it has sent.
     pub records_sent: usize,
     /// The copy of its log on each machine.
@@ -61,6 +63,7 @@ impl Replica {
             users: BTreeSet::new(),
             puts_max: None,
             objects: 0,
+            names: Default::default(),
             records_sent: 0,
             copies: BTreeMap::new(),
             is_tampered: false,
@@ -165,6 +168,7 @@ impl ReplicaConversation for Session<'_> {
         self.pass()?;
         if let ReplicaRequest::Put(objects) = &request {
             self.replica.objects += objects.len();
+            self.replica.names.extend(objects.iter().map(|object| object.name));
         }
         self.answers.push_back(match self.right.clone() {
             Ok(right) => self.replica.host.answer(request, right, self.unix_ms),

@@ -112,6 +112,7 @@ fn an_interrupted_upload_changes_nothing_and_sends_no_object_twice() {
     play(apart(2), |world| {
         let before = world.files(0);
         world.replicas[0].objects = 0;
+        world.replicas[0].names.clear();
         world.replicas[0].puts_max = Some(0);
         world.write_long(0, "a");
         world.wait();
@@ -127,7 +128,7 @@ fn an_interrupted_upload_changes_nothing_and_sends_no_object_twice() {
         world.restart(0);
         assert_eq!(world.recovered_files(), before);
         world.take_turns();
-        assert_eq!(world.replicas[0].objects, 6);
+        assert_eq!(world.replicas[0].objects, world.replicas[0].names.len());
         world.check_all_have(&world.files(0));
     });
 }

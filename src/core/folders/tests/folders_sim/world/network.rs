@@ -159,7 +159,9 @@ impl World {
                 if let FolderFrame::Nope { request, .. } = frame {
                     self.machines[to].open.remove(&(from, request));
                 }
-                if matches!(frame, FolderFrame::Report { .. }) {
+                // A folder that has stopped refuses a report.
+                let is_taken = self.machines[to].conversations.contains(&from);
+                if is_taken && matches!(frame, FolderFrame::Report { .. }) {
                     self.machines[to].heard_at.insert(from, self.now);
                 }
                 self.tell(to, Event::FromPeer { peer, frame });
