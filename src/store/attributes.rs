@@ -19,6 +19,7 @@ use crate::pieces::place::split;
 const SETUID_AND_SETGID: u32 = 0o6000;
 const GROUP_BITS: u32 = 0o070;
 const OWNER_WRITE: u32 = 0o200;
+const OWNER_ENTERS: u32 = 0o500;
 const ACCESS_LIST: &[u8] = b"system.posix_acl_access";
 const CAPABILITIES: &[u8] = b"security.capability";
 
@@ -73,6 +74,27 @@ impl<'a> AttributeWriter<'a> {
         AttributeWriter { top, dry_run, entered: None, report: AttributeReport::default() }
     }
 
+    /// Lets the owner into the directories that it could enter before, so that the paths in them
+    /// can be reached.
+    pub fn open_directories(&mut self, all: &[WantedAttributes]) {
+        let was_open = |one: &&WantedAttributes| {
+            one.attributes.is_directory() && one.attributes.mode & OWNER_ENTERS == OWNER_ENTERS
+        };
+        for WantedAttributes { path, .. } in all.iter().rev().filter(was_open) {
+            let open = || {
+                let (directory, name) = split(path);
+                let inode = descend(self.top.reopen()?, directory, None)?.inode(&real(name))?;
+                let meta = inode.meta()?;
+                let is_closed = meta.is_dir() && meta.mode & OWNER_ENTERS != OWNER_ENTERS;
+                if is_closed { inode.set_mode(meta.mode | OWNER_ENTERS) } else { Ok(()) }
+            };
+            // The paths in it report that they cannot be reached.
+            if let Some(Err(error)) = (!self.dry_run && !path.is_empty()).then(open) {
+                log::debug!("cannot open {path}: {error}");
+            }
+        }
+    }
+
     pub fn write(&mut self, wanted: &WantedAttributes) {
         // Another device may have made up the path.
         if wanted.path.split('/').any(is_reserved) {
@@ -89,7 +111,7 @@ impl<'a> AttributeWriter<'a> {
     }
 
     fn change(&mut self, wanted: &WantedAttributes, change: &mut Change) -> io::Result<()> {
-        let WantedAttributes { path, attributes, version, twin } = wanted;
+        let WantedAttributes { path, attributes, version, twin, is_new } = wanted;
         if path.is_empty() {
             return change.give(&self.top.own_inode()?, attributes);
         }
@@ -117,7 +139,16 @@ impl<'a> AttributeWriter<'a> {
         if let Some((twin, version)) = twin.as_ref().zip(version.as_ref())
             && is_version(&dir.stat(name)?, version)
         {
-            change.make("hard link", || link(self.top, twin, (dir, name), version));
+            let (directory, twin) = split(twin);
+            let (from, twin) = (descend(self.top.reopen()?, directory, None)?, &*real(twin));
+            let found = from.stat(twin)?;
+            match found.id() == dir.stat(name)?.id() {
+                true => {}
+                false if *is_new && is_version(&found, version) => {
+                    change.make("hard link", || link((&from, twin), (dir, name)));
+                }
+                false => change.lacks.push("hard link (its names are separate files now)".into()),
+            }
         }
         let inode = dir.inode(name)?;
         let meta = inode.meta()?;
@@ -142,15 +173,10 @@ fn is_version(meta: &Meta, version: &Seen) -> bool {
 }
 
 /// Replaces a file that was just restored by a further name of its twin.
-fn link(top: &Dir, twin: &str, (dir, name): (&Dir, &[u8]), version: &Seen) -> io::Result<()> {
-    let (directory, twin) = split(twin);
-    let (from, twin) = (descend(top.reopen()?, directory, None)?, real(twin));
-    if !is_version(&from.stat(&twin)?, version) {
-        return Err(io::Error::other("its other name has changed"));
-    }
+fn link((from, twin): (&Dir, &[u8]), (dir, name): (&Dir, &[u8])) -> io::Result<()> {
     let temporary = format!("{TEMPORARY_PREFIX}link").into_bytes();
     unless_gone(dir.remove_file(&temporary))?;
-    from.make_hard_link(&twin, dir, &temporary)?;
+    from.make_hard_link(twin, dir, &temporary)?;
     let exchanged = dir.exchange(&temporary, dir, name);
     dir.remove_file(&temporary)?;
     exchanged?.then_some(()).ok_or(ErrorKind::Unsupported.into())

@@ -115,7 +115,7 @@ pub struct Restored {
     /// The first 100 of those, each with what it lacks.
     #[serde(default)]
     pub attribute_lacks: Vec<RestoreFailure>,
-    /// Restoring at this time brings the replaced files back, Unix milliseconds; none if no file was replaced.
+    /// Restoring at this time brings the replaced files back, Unix milliseconds; none if nothing was replaced.
     pub undo_ms: Option<u64>,
     /// Members whose history is missing, because they are offline or did not answer.
     pub unasked: Vec<FolderMember>,
@@ -239,6 +239,8 @@ async fn restore_file(
     }
     let view = context.view();
     let failures = |all: Vec<_>| all.into_iter().map(|(path, why)| RestoreFailure { path, why });
+    let has_changed_only_attributes =
+        report.restored == 0 && report.attributes.changed > 0 && body.to.is_none();
     answer(Restored {
         replaced_ms: report.files.iter().filter_map(|file| file.replaced_ms).max().unwrap_or(0),
         restored: report.restored,
@@ -256,7 +258,8 @@ async fn restore_file(
         attributes_changed: report.attributes.changed,
         attributes_lacking: report.attributes.lacking,
         attribute_lacks: failures(report.attributes.lacks).collect(),
-        undo_ms: (report.replaced > 0 && !body.dry_run).then_some(report.undo_ms),
+        undo_ms: ((report.replaced > 0 || has_changed_only_attributes) && !body.dry_run)
+            .then_some(report.undo_ms),
         unasked: members(&report.unasked, &view),
         undated: members(&report.undated, &view),
     })

@@ -3,15 +3,14 @@
 use std::path::Path;
 
 use kith_api::folders::Folder;
-use kith_folders::filter::Filter;
 use kith_settings::load;
-use kith_store::folders::{BackupPreview, Omission};
+use kith_store::folders::{BackupPreview, Omission, PreviewRules};
 use kith_text::{quantity, size};
 
 use crate::cli::args::Flags;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::private_paths::private_paths;
-use crate::cli::table::sentence;
+use crate::cli::table::{folder_path, sentence};
 use crate::cli::terminal_style::print;
 
 /// Maximum number of paths that each list shows.
@@ -24,18 +23,18 @@ pub fn backup(
     folder: Option<&Folder>,
     exclude_caches: bool,
 ) -> Result<(), CliError> {
-    let mut filter = Filter::default();
-    filter.ignoring.litter = folder.is_none_or(|folder| folder.ignore_litter);
-    if let Some(folder) = folder {
-        filter.ignoring.gitignore = folder.gitignore;
-        filter.selection.excluded.extend(folder.excluded.iter().chain(&folder.withheld).cloned());
-    }
     let dir = folder.map_or(dir, |folder| Path::new(&folder.path));
-    let exclude_caches = exclude_caches || folder.is_some_and(|folder| folder.exclude_caches);
     let sources = flags.sources();
     let loaded = load(&sources).map_err(|problems| CliError::settings(&problems))?;
-    let own = private_paths(&sources, &loaded, loaded.state_dir.as_deref());
-    let preview = BackupPreview::of(dir, filter, &own, exclude_caches).map_err(|error| {
+    let excluded = folder.iter().flat_map(|folder| folder.excluded.iter().chain(&folder.withheld));
+    let rules = PreviewRules {
+        ignores_litter: folder.is_none_or(|folder| folder.ignore_litter),
+        follows_gitignore: folder.is_some_and(|folder| folder.gitignore),
+        excludes_caches: exclude_caches || folder.is_some_and(|folder| folder.exclude_caches),
+        excluded: excluded.cloned().collect(),
+        own: private_paths(&sources, &loaded, loaded.state_dir.as_deref()),
+    };
+    let preview = BackupPreview::of(dir, rules).map_err(|error| {
         let what = format!("cannot read {}", dir.display());
         CliError::new(Exit::Failed, what, error.to_string(), "check its name and permissions")
     })?;
@@ -60,7 +59,7 @@ fn describe(preview: &BackupPreview) -> String {
 
 fn list(count: u64, first: &[Omission], start: impl Fn(&Omission) -> String) -> String {
     let line = |one: &Omission| {
-        format!("  {}{}: {}\n", start(one), sentence(&one.path), sentence(&one.why))
+        format!("  {}{}: {}\n", start(one), folder_path(&one.path), sentence(&one.why))
     };
     let mut text = String::from_iter(first.iter().take(SHOWN).map(line));
     if let Some(more @ 1..) = count.checked_sub(SHOWN as u64) {

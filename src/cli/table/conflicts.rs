@@ -8,7 +8,7 @@ use kith_text::{in_shell, size, written};
 
 use super::folders::command;
 use super::history::local_time;
-use super::{Column, Table, label, sentence};
+use super::{Column, Table, folder_path, label, sentence};
 use crate::cli::terminal_style::TerminalStyle;
 
 const CONFLICTS: [Column; 3] =
@@ -31,7 +31,7 @@ pub fn conflicts(
     let mut table = Table::new(style.word(&CONFLICTS_FOR_PEOPLE, &CONFLICTS), style);
     for LostVersion { lost, stayed } in all {
         table.row([
-            sentence(&lost.path).into(),
+            folder_path(&lost.path).into(),
             about(Some(lost), zone).into(),
             about(stayed.as_ref(), zone).into(),
         ]);

@@ -12,7 +12,7 @@ use kith_text::{COMMAND_COLUMNS_MAX, escape, size, tame};
 
 use super::folder_sharing::offers;
 use super::replicas::{hosted_replicas, inherited, replica_lines};
-use super::{Cell, Column, Table, ago, sentence};
+use super::{Cell, Column, Table, ago, folder_path, sentence};
 use crate::cli::terminal_style::TerminalStyle;
 
 /// Maximum number of files that are listed for each folder, if all folders are shown.
@@ -103,7 +103,7 @@ pub fn folder_details(
     table.pair("history", if folder.paused { "not measured while paused".into() } else { usage });
     table.pair("options", folder_options(folder));
     for change in &folder.local_paths {
-        table.pair(&format!("{} here", variant_name(change.action)), sentence(&change.path));
+        table.pair(&format!("{} here", variant_name(change.action)), folder_path(&change.path));
     }
     let unlisted = folder.local_changes.saturating_sub(folder.local_paths.len() as u64);
     if unlisted > 0 {
@@ -119,11 +119,11 @@ pub fn folder_details(
     ];
     for (word, paths) in lists {
         for path in paths {
-            table.pair(word, sentence(path));
+            table.pair(word, folder_path(path));
         }
     }
     for conflict in conflicts {
-        table.pair("conflict", sentence(&conflict.lost.path));
+        table.pair("conflict", folder_path(&conflict.lost.path));
     }
     if !conflicts.is_empty() {
         table.pair("to resolve", format!("{KITH} folder resolve PATH"));
@@ -172,7 +172,7 @@ pub fn reverted(done: &Reverted, dry_run: bool) -> String {
     let changes = quantity(count, "change");
     let mut text = format!("{verb} {changes} in {name}; replaced local files go to the history\n");
     for change in &done.changes {
-        text += &format!("  {} here: {}\n", variant_name(change.action), sentence(&change.path));
+        text += &format!("  {} here: {}\n", variant_name(change.action), folder_path(&change.path));
     }
     match count.saturating_sub(done.changes.len() as u64) {
         0 => text,

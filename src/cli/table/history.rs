@@ -11,7 +11,7 @@ use kith_text::program::KITH;
 use kith_text::{escape, size};
 
 use super::folders::command;
-use super::{Cell, Column, Table, sentence};
+use super::{Cell, Column, Table, folder_path, sentence};
 use crate::cli::terminal_style::TerminalStyle;
 
 /// Maximum number of restored files that are named, except in a dry run.
@@ -47,7 +47,7 @@ pub fn versions(all: &FolderVersions, zone: &TimeZone, style: TerminalStyle) -> 
         let here = version.here.then(|| "here".to_owned());
         let stored: Vec<String> = here.into_iter().chain(labels(&version.holders)).collect();
         table.row([
-            sentence(&version.path).into(),
+            folder_path(&version.path).into(),
             Cell::number(version.number.to_string()),
             local_time(version.modified_ms, zone).into(),
             Cell::number(extent(version)),
@@ -76,7 +76,7 @@ pub fn folder_log(log: &FolderLog, zone: &TimeZone, style: TerminalStyle) -> Str
             super::label(&change.by).into(),
             variant_name(change.action).into(),
             Cell::number(if deleted { "-".into() } else { size(change.bytes) }),
-            sentence(&format!("{folder}{}", change.path)).into(),
+            folder_path(&format!("{folder}{}", change.path)).into(),
         ]);
     }
     table.lines()
@@ -88,7 +88,7 @@ pub fn restored(ask: &AskRestore, report: &Restored) -> String {
     let shown = report.files.len().min(most);
     for file in &report.files[..shown] {
         text +=
-            &format!("  {} (version {}, {})\n", sentence(&file.path), file.number, extent(file));
+            &format!("  {} (version {}, {})\n", folder_path(&file.path), file.number, extent(file));
     }
     if shown > 0 && report.restored > shown as u64 {
         text += &format!("  and {} more\n", report.restored - shown as u64);
@@ -97,11 +97,11 @@ pub fn restored(ask: &AskRestore, report: &Restored) -> String {
         let verb = if ask.dry_run { "would move" } else { "moved" };
         text += &format!("{verb} {} to the history\n", quantity(report.deleted, "added file"));
         for path in report.deleted_paths.iter().take(most) {
-            text += &format!("  {}\n", sentence(path));
+            text += &format!("  {}\n", folder_path(path));
         }
     }
     for failure in &report.failures {
-        text += &format!("  ! {}: {}\n", sentence(&failure.path), sentence(&failure.why));
+        text += &format!("  ! {}: {}\n", folder_path(&failure.path), sentence(&failure.why));
     }
     // That restored files have their attributes goes without saying.
     if report.attributes_changed > 0
@@ -134,6 +134,8 @@ pub fn restored(ask: &AskRestore, report: &Restored) -> String {
             }
             None => format!("{files} would be replaced and kept in the history\n"),
         };
+    } else if let Some(ms) = report.undo_ms {
+        text += &format!("to undo that: {}\n", command(&restore_command(&ask.path, ms)));
     }
     text
 }
@@ -145,7 +147,7 @@ pub fn attribute_lacks<'a>(count: u64, lacks: impl Iterator<Item = (&'a str, &'a
     }
     let mut text = format!("could not put back all attributes of {}:\n", quantity(count, "path"));
     for (path, lack) in lacks.take(LACKS_SHOWN) {
-        text += &format!("  {} lacks its {}\n", sentence(path), sentence(lack));
+        text += &format!("  {} lacks its {}\n", folder_path(path), sentence(lack));
     }
     if let Some(more @ 1..) = count.checked_sub(LACKS_SHOWN as u64) {
         text += &format!("  and {more} more\n");
@@ -161,7 +163,7 @@ fn edited(report: &Restored) -> String {
     let files = quantity(report.edited, "file");
     let mut text = format!("{files} edited since may still contain a removed device's change:\n");
     for path in &report.edited_paths {
-        text += &format!("  {}\n", sentence(path));
+        text += &format!("  {}\n", folder_path(path));
     }
     let more = report.edited.saturating_sub(report.edited_paths.len() as u64);
     if more > 0 {
@@ -175,6 +177,9 @@ fn headline(ask: &AskRestore, report: &Restored) -> String {
         0 => String::new(),
         count => format!("; {} already in that state", quantity(count, "path")),
     };
+    if report.restored == 0 && report.attributes_changed > 0 {
+        return String::new();
+    }
     if report.restored == 0 {
         return format!(
             "nothing {}restored{unchanged}\n",

@@ -5,7 +5,7 @@ use kith_api::folders::{FolderListing, Freed, Here, ListedEntry, SyncRule, Unask
 use kith_store::local_files::page::LocalItemKind;
 use kith_text::{first_few, quantity, size};
 
-use super::{Cell, Column, Table, local_time, sentence};
+use super::{Cell, Column, Table, folder_path, local_time, sentence};
 use crate::cli::terminal_style::TerminalStyle;
 
 const KEPT_SHOWN: usize = 10;
@@ -32,7 +32,7 @@ pub fn listing(all: &FolderListing, zone: &TimeZone, style: TerminalStyle) -> St
             SyncRule::Ignored => "ignored",
         };
         table.row([
-            sentence(&format!("{}{slash}", inside.unwrap_or(&entry.relative))).into(),
+            (folder_path(inside.unwrap_or(&entry.relative)) + slash).into(),
             Cell::number(size(entry.bytes)),
             modified.unwrap_or_default().into(),
             sentence(&place(entry)).into(),

@@ -354,6 +354,16 @@ pub fn sentence(text: &str) -> String {
     escape_to(text, SENTENCE_COLUMNS_MAX)
 }
 
+/// The same for a path in a folder, with the bytes that its placeholders stand for.
+pub fn folder_path(path: &str) -> String {
+    let mut text = String::new();
+    for chunk in kith_pieces::names::real_path(path).utf8_chunks() {
+        text += chunk.valid();
+        text.extend(chunk.invalid().escape_ascii().map(char::from));
+    }
+    sentence(&text)
+}
+
 fn join(parts: impl Iterator<Item = String>, nothing: &str) -> String {
     let text = parts.collect::<Vec<_>>().join(", ");
     if text.is_empty() { nothing.into() } else { text }

@@ -6,7 +6,7 @@ use kith_api::folders::{
 use kith_text::program::KITH;
 use kith_text::{device_argument, escape, in_shell, quantity, size};
 
-use super::{Column, Table, ago, local_time, sentence};
+use super::{Column, Table, ago, folder_path, local_time, sentence};
 use crate::cli::terminal_style::TerminalStyle;
 use crate::cli::time_zone::local_zone;
 
@@ -150,7 +150,8 @@ fn verified(found: &VerifyReport) -> String {
         (found.repaired > 0)
             .then(|| format!("repaired {}", quantity(found.repaired, "damaged file"))),
     );
-    damage.extend(found.lost_paths.iter().map(|path| format!("not repaired: {}", sentence(path))));
+    damage
+        .extend(found.lost_paths.iter().map(|path| format!("not repaired: {}", folder_path(path))));
     if found.missing > 0 && found.lost == 0 {
         damage.push(format!(
             "old versions lack {}, which cannot be repaired",

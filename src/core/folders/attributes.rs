@@ -3,7 +3,7 @@
 //! Every directory has attributes of its own. Most files have those that their directory
 //! [implies](Attributes::implied), and need no record.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -134,7 +134,7 @@ impl Attributes {
 #[derive(Clone, Debug, Default)]
 pub struct ScannedAttributes {
     /// The paths at and below which it has read everything.
-    pub trees: Vec<FolderPath>,
+    pub trees: BTreeSet<FolderPath>,
     /// Encoded attributes, or nothing for a path that the index has and the scan could not see.
     pub(crate) items: PackedMap,
 }
@@ -146,9 +146,10 @@ impl ScannedAttributes {
 
     /// Notes a path that is missing or unreadable. What a backup has recorded for it stays.
     pub fn add_unseen(&mut self, path: &str) {
-        // Nothing changes in a directory that was not read.
-        if parent(path).is_none_or(|parent| self.items.get(parent).is_some_and(|it| !it.is_empty()))
-        {
+        // Nothing changes in a directory that was not read. But an earlier scan may have read that
+        // of a path that was asked for.
+        let is_read = |directory| self.items.get(directory).is_some_and(|it| !it.is_empty());
+        if self.trees.contains(path) || parent(path).is_some_and(is_read) {
             self.items.insert(path, &[]);
         }
     }
@@ -180,8 +181,10 @@ pub struct WantedAttributes {
     pub attributes: Attributes,
     /// For a file or link, the version that they belong to. Any other one is left alone.
     pub version: Option<Seen>,
-    /// Another name of the file, of which this path is to become a hard link.
+    /// Another name of the file, of which this path should be a hard link.
     pub twin: Option<FolderPath>,
+    /// Whether the file was just written, so that a hard link may replace it.
+    pub is_new: bool,
 }
 
 /// How far attributes were put back.

@@ -3,7 +3,6 @@
 use std::io;
 use std::path::Path;
 
-use kith_os::shell::expand_home;
 use kith_os::{Dir, unless_gone};
 
 use super::guard::resolved;
@@ -14,7 +13,9 @@ const SIGNATURE: &[u8] = b"Signature: 8a477f597d28d172789f06886806bc55";
 
 /// Whether a directory has the tag, or is `~/.cache`. The links in its path must be resolved.
 pub(super) fn is_cache(dir: &Dir, path: &Path) -> io::Result<bool> {
-    if path.ends_with(".cache") && path == resolved(&expand_home("~/.cache".into())) {
+    if path.ends_with(".cache")
+        && std::env::home_dir().is_some_and(|home| path == resolved(&home.join(".cache")))
+    {
         return Ok(true);
     }
     let has_tag = unless_gone(dir.stat(TAG))?.is_some_and(|meta| meta.is_file());

@@ -92,7 +92,7 @@ pub use self::held_back::HeldBack;
 use self::history::History;
 pub use self::leftovers::{FoundFile, Leftovers, LostVersion, TrashedFile};
 pub use self::offers::{OFFERS_FILE, OffersFile};
-pub use self::preview::{BackupPreview, Omission};
+pub use self::preview::{BackupPreview, Omission, PreviewRules};
 pub use self::rules_file::RulesFile;
 use self::scanner::Scanner;
 pub use self::selecting::Choice;
@@ -329,6 +329,7 @@ impl FolderStore {
                 return Ok(AttributeReport::default());
             };
             let mut writer = AttributeWriter::new(&top, dry_run);
+            writer.open_directories(wanted);
             wanted.iter().for_each(|one| writer.write(one));
             Ok(writer.report)
         };

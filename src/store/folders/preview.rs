@@ -1,5 +1,6 @@
 //! What a backup of a directory would have, and what it would leave out. Nothing is written.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -7,7 +8,6 @@ use kith_folders::filter::{Filter, GIT_EXCLUDE_FILE, GIT_RULES_FILE, Ignorer, RU
 use kith_folders::index::join;
 use kith_os::{Dir, Faults, Meta, name, unless_gone};
 use kith_pieces::names::{check_path, portable};
-use serde::Serialize;
 
 use super::caches::is_cache;
 use super::guard::resolved;
@@ -21,7 +21,7 @@ const LISTED_MAX: usize = 1_000;
 const DEPTH_MAX: usize = 256;
 
 /// A file or directory that a backup does not have.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Omission {
     /// Untrusted text, as is the reason.
     pub path: String,
@@ -29,7 +29,7 @@ pub struct Omission {
     pub bytes: u64,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BackupPreview {
     /// Number and size of the files and links.
     pub files: u64,
@@ -43,6 +43,18 @@ pub struct BackupPreview {
     pub first_unreadable: Vec<Omission>,
 }
 
+/// What a backup leaves out besides that which the rule files name.
+#[derive(Clone, Debug, Default)]
+pub struct PreviewRules {
+    pub ignores_litter: bool,
+    pub follows_gitignore: bool,
+    pub excludes_caches: bool,
+    /// The excluded and private paths of the folder.
+    pub excluded: BTreeSet<String>,
+    /// The settings and keys of this user's nodes.
+    pub own: Vec<PathBuf>,
+}
+
 struct Walk<'a> {
     root: &'a Path,
     filter: Filter,
@@ -51,14 +63,13 @@ struct Walk<'a> {
 }
 
 impl BackupPreview {
-    /// Walks a directory. `filter`: what is left out besides that which the rule files name.
-    /// `own`: the settings and keys of this user's nodes.
-    pub fn of(
-        dir: &Path,
-        mut filter: Filter,
-        own: &[PathBuf],
-        excludes_caches: bool,
-    ) -> io::Result<BackupPreview> {
+    /// Walks a directory.
+    pub fn of(dir: &Path, rules: PreviewRules) -> io::Result<BackupPreview> {
+        let PreviewRules { ignores_litter, follows_gitignore, excludes_caches, excluded, own } =
+            rules;
+        let mut filter = Filter::default();
+        (filter.ignoring.litter, filter.ignoring.gitignore) = (ignores_litter, follows_gitignore);
+        filter.selection.excluded = excluded;
         let root = &kith_os::canonical(dir)?;
         let inside = |path: &PathBuf| paths::shared(resolved(path).strip_prefix(root).ok()?).ok();
         filter.private.extend(own.iter().filter_map(inside).map(|path| path.to_ascii_lowercase()));

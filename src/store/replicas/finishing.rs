@@ -41,7 +41,13 @@ pub fn finish_recovery(
             extended: extended.cloned().collect(),
             ..recorded
         };
-        writer.write(&WantedAttributes { path: "".into(), attributes, version: None, twin: None });
+        writer.write(&WantedAttributes {
+            path: "".into(),
+            attributes,
+            version: None,
+            twin: None,
+            is_new: false,
+        });
     }
     Ok(writer.report)
 }

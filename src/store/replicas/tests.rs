@@ -77,12 +77,14 @@ fn only_an_empty_directory_or_one_of_the_same_folder_and_format_is_claimed() {
     replica.claim(&FOLDER).unwrap();
     assert_eq!(
         fs::read_to_string(&marker).unwrap(),
-        format!("kith replica 1\n{}\n", "01".repeat(16))
+        format!("kith replica 2\n{}\n", "01".repeat(16))
     );
+    fs::write(&marker, format!("kith replica 1\n{}\n", "01".repeat(16))).unwrap();
+    replica.claim(&FOLDER).unwrap();
     assert!(matches!(replica.claim(&FolderId([2; 16])), Err(DirectoryError::Occupied)));
     let parent = ReplicaDirectory(dir.path().into());
     assert!(matches!(parent.claim(&FOLDER), Err(DirectoryError::Occupied)));
-    fs::write(marker, "kith replica 2\n").unwrap();
+    fs::write(marker, "kith replica 3\n").unwrap();
     assert!(matches!(replica.claim(&FOLDER), Err(DirectoryError::Newer)));
 }
 

@@ -27,6 +27,7 @@ fn a_recovery_has_the_modes_hard_links_and_pipes_and_stays_private_at_its_top() 
     laptop.sh("cd notes; mkdir closed pipes; echo a >closed/a; echo key >key; ln closed/a twin; mkfifo -m 640 pipes/one
         chmod 444 closed/a; chmod 600 key; touch -t 200102030405 closed pipes; chmod 555 closed; chmod 755 . pipes");
     visit(&laptop, &server);
+    assert_eq!(laptop.try_wait_for(&[&server], 60).stderr, "", "nothing is said to be left out");
     let done = try_recover(&laptop, &directory(&server), &[]);
     assert_eq!((done.code, &*done.stderr), (Some(0), ""), "{done:?}");
     assert_eq!(
@@ -67,6 +68,7 @@ fn a_change_of_attributes_alone_is_a_version() {
 fn a_restore_gives_attributes_to_what_it_brings_back_and_leaves_the_directories_above_alone() {
     let [laptop, server] = replicated(["laptop", "server"], &[]);
     laptop.sh("cd notes; mkdir -p a/b; cd a; echo 1 >b/open; echo 2 >b/key; echo 3 >kept; ln kept b/twin; mkfifo -m 600 b/pipe
+        ln -s kept link; touch -h -t 200102030405 link
         chmod 755 .; chmod 750 b; chmod 640 b/open; chmod 400 b/key");
     visit(&laptop, &server);
     let before = moment();
@@ -76,6 +78,7 @@ fn a_restore_gives_attributes_to_what_it_brings_back_and_leaves_the_directories_
     let all = "notes/a notes/a/b notes/a/b/key notes/a/b/open notes/a/b/pipe";
     let expected = "drwx--x--x drwxr-x--- -r-------- -rw-r----- prw-------";
     assert_eq!(modes(&laptop, all), expected);
+    laptop.sh("test notes/a/kept -ef notes/a/b/twin");
     visit(&laptop, &server);
     laptop.sh("rm -rf notes/a/b");
     visit(&laptop, &server);
@@ -86,7 +89,7 @@ fn a_restore_gives_attributes_to_what_it_brings_back_and_leaves_the_directories_
         modes(&laptop, "copy copy/b copy/b/key copy/b/pipe"),
         "drwx------ drwxr-x--- -r-------- prw-------"
     );
-    laptop.sh("test copy/kept -ef copy/b/twin");
+    laptop.sh("test copy/kept -ef copy/b/twin; ls -l copy/link | grep -q 2001");
 }
 
 #[test]
@@ -152,4 +155,21 @@ fn system_only_root_gets_owners_setuid_and_devices_back_and_a_user_is_told_so() 
     visit(&laptop, &server);
     laptop.folder(&["restore", "notes", "--at", &before]);
     assert_eq!(differences(&laptop, "original", "notes"), [""; 0]);
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_restore_reaches_into_directories_that_were_closed_to_their_owner() {
+    let [mut laptop, server] = replicated(["laptop", "server"], &[]);
+    laptop.sh("cd notes; mkdir -p a/b; echo 1 >a/b/c; chmod 750 a a/b; chmod 640 a/b/c");
+    visit(&laptop, &server);
+    let before = moment();
+    laptop.stop();
+    laptop.drop_privileges();
+    laptop.start();
+    visit(&laptop, &server);
+    laptop.sh("cd notes; chmod 600 a/b/c a/b a");
+    let said = laptop.folder(&["restore", "notes", "--at", &before]);
+    assert!(!said.contains("lacks"), "{said}");
+    assert_eq!(modes(&laptop, "notes/a notes/a/b notes/a/b/c"), "drwxr-x--- drwxr-x--- -rw-r-----");
 }

@@ -146,3 +146,17 @@ fn a_dry_run_shows_what_a_backup_then_has_and_leaves_out() {
     laptop.folder(&["set", "notes", "--exclude-caches", "false"]);
     assert_eq!(backed_up(&laptop, "notes", &server).len(), 4);
 }
+
+#[test]
+fn the_cache_of_the_home_directory_needs_no_tag_and_odd_names_are_readable() {
+    let [laptop] = running(["laptop"]);
+    laptop
+        .sh("mkdir -p .cache work/.cache; touch .cache/a work/.cache/b CON; echo CON >.kithignore");
+    let said = laptop.node().tell(&["backup", ".", "--dry-run", "--exclude-caches"]);
+    let caches = Vec::from_iter(said.lines().filter(|line| line.ends_with("it is a cache")));
+    assert!(matches!(caches[..], [only] if only.ends_with("  .cache: it is a cache")), "{said}");
+    assert!(
+        said.contains("  CON: it is ignored") && said.contains("  state: it is ignored"),
+        "{said}"
+    );
+}

@@ -8,7 +8,7 @@ use super::source::unreadable;
 use super::{GAP, shown_time};
 use crate::cli::args::RecoverArgs;
 use crate::cli::error::CliError;
-use crate::cli::table::{local_time, sentence};
+use crate::cli::table::{folder_path, local_time};
 use crate::cli::terminal_style::print;
 use crate::cli::time_zone::local_zone;
 
@@ -27,7 +27,7 @@ pub fn files(args: &RecoverArgs, recovery: &Recovery, is_complete: bool) -> Resu
     }
     let zone = local_zone();
     let lines = files.map(|(path, bytes, ms)| {
-        format!("{}  {:>9}  {}\n", local_time(ms, &zone), size(bytes), sentence(&path))
+        format!("{}  {:>9}  {}\n", local_time(ms, &zone), size(bytes), folder_path(&path))
     });
     print(&String::from_iter(lines))
 }
@@ -52,7 +52,7 @@ pub fn changes(
                 change.added,
                 change.modified,
                 change.deleted,
-                sentence(&change.first_path),
+                folder_path(&change.first_path),
                 escape(&Vec::from_iter(change.by).join(", ")),
             );
         }

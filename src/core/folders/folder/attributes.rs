@@ -124,9 +124,19 @@ mod tests {
     }
 
     fn scanned(tree: &str, modes: &[(&str, u32)]) -> ScannedAttributes {
-        let mut scanned = ScannedAttributes { trees: vec![tree.into()], ..Default::default() };
+        let mut scanned = ScannedAttributes { trees: [tree.into()].into(), ..Default::default() };
         modes.iter().for_each(|(path, mode)| scanned.add(path, &with_mode(*mode)));
         scanned
+    }
+
+    #[test]
+    fn a_file_that_has_vanished_with_its_directory_does_not_seem_to_have_lost_its_attributes() {
+        let mut disk = DiskAttributes::default();
+        disk.take(1, scanned("", &[("", 0o755), ("a", 0o755), ("a/empty", 0o700)]));
+        let mut later = scanned("a/empty", &[]);
+        later.add_unseen("a/empty");
+        disk.take(2, later);
+        assert_eq!(disk.of("a/empty"), Reading::Unseen);
     }
 
     #[test]

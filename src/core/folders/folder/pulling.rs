@@ -735,6 +735,13 @@ impl Folder {
                 // member that has the entry offers it again.
                 self.drop_want(path, turn);
                 self.recheck(turn);
+            } else if want.is_some_and(|want| want.sources().is_empty())
+                && self.is_deleted_orphan(path)
+            {
+                // If a member has it after all, it offers it again.
+                self.drop_want(path, turn);
+                self.park(path, turn);
+                self.recheck(turn);
             } else if want.is_some_and(|want| want.sources().is_empty()) {
                 self.fail(path, "no connected member can provide this version", true, turn);
             } else if self.puller.request_parts(self.id, path, turn) {
@@ -750,6 +757,18 @@ impl Folder {
                 busy += 1;
             }
         }
+    }
+
+    /// Whether a revert waits for a file that was deleted in this receive-only copy, and that all
+    /// writers were asked for. Only this copy had it, so its deletion is the members' state.
+    fn is_deleted_orphan(&self, path: &str) -> bool {
+        let writers = self.view().vouchers();
+        self.rights.is_receive_only()
+            && self.view().is_reverting(path)
+            && !self.damage.has(path)
+            && self.index.get(path).is_some_and(|row| !row.kind().is_live())
+            && !writers.is_empty()
+            && writers.iter().all(|id| self.members.contains_key(id))
     }
 
     /// The disk has written a part.

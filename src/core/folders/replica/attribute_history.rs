@@ -1,6 +1,6 @@
 //! The attributes that some paths have had, and the versions that they belong to.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use kith_mesh::NodeId;
@@ -25,13 +25,15 @@ pub(crate) struct AttributeHistory {
 }
 
 impl AttributeHistory {
-    /// Follows the attributes of the paths at, below and above `scope`.
+    /// Follows the attributes of the paths at, below and above `scope`, and of all hard links.
     pub(super) fn add(&mut self, scope: &str, OpenRecord { number, content, .. }: &OpenRecord) {
         self.recorder = content.recorder.as_ref().map(|one| one.id).or(self.recorder);
-        let related = content.attributes.iter();
-        for (path, new) in
-            related.filter(|(path, _)| is_within(path, scope) || is_within(scope, path))
-        {
+        for (path, new) in content.attributes.iter() {
+            let is_linked = new.as_ref().is_some_and(|new| new.inode().is_some());
+            let is_related = is_within(path, scope) || is_within(scope, path);
+            if !(is_related || is_linked || self.changes.contains_key(&**path)) {
+                continue;
+            }
             let changes = self.changes.entry(path.to_string()).or_default();
             if changes.last().is_some_and(|(_, old)| old == new) {
                 continue;
@@ -67,6 +69,17 @@ impl AttributeHistory {
         self.changes.iter().filter_map(|(path, changes)| {
             Some((&**path, changes.iter().rev().find_map(|(_, one)| one.as_ref())?))
         })
+    }
+
+    /// The paths that each inode has ever had.
+    pub fn names_by_inode(&self) -> BTreeMap<u64, BTreeSet<&str>> {
+        let mut names: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        for (path, changes) in &self.changes {
+            for inode in changes.iter().filter_map(|(_, one)| one.as_ref()?.inode()) {
+                names.entry(inode).or_default().insert(&**path);
+            }
+        }
+        names
     }
 
     /// The version that each path had.

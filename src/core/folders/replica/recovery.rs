@@ -183,6 +183,7 @@ impl Recovery {
             attributes,
             version,
             twin: None,
+            is_new: true,
         };
         let others = ledger.attributes_from("").filter(|(path, (_, own))| {
             (own.is_directory() || own.is_special() && is_wanted(path))

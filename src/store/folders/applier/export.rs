@@ -31,7 +31,9 @@ impl Applier<'_> {
         let written = match &seen.kind {
             Kind::Deleted => Ok(()),
             Kind::Directory => dir.child_or_new(&name, false).map(drop),
-            Kind::Link { target } => dir.make_link(&name, &real_target(target)),
+            Kind::Link { target } => dir
+                .make_link(&name, &real_target(target))
+                .and_then(|()| dir.set_modified(&name, seen.modified_ns).map(drop)),
             Kind::File { content, executable } => {
                 let supply = self.supply(planned, *content)?;
                 let new = temporary_name(planned.number, Role::New, true);

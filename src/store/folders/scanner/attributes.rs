@@ -43,7 +43,7 @@ impl Scanner<'_> {
     /// Notes a path that was asked for, and its directory, whose time may have changed with it.
     pub(super) fn note_target(&mut self, path: &str) {
         let Some(scanned) = &mut self.attributes else { return };
-        scanned.trees.push(path.into());
+        scanned.trees.insert(path.into());
         // The inspection reports why a path cannot be reached.
         let Some(Ok(place)) = parent(path).map(|parent| self.root.place(parent)) else { return };
         let Some(directory) = self.note_directory(&place) else { return };
@@ -74,7 +74,7 @@ impl Scanner<'_> {
 
     /// Reports them once the walk has ended.
     pub(super) fn send_attributes(&mut self) {
-        let Some(mut scanned) = self.attributes.take() else { return };
+        let Some(mut scanned) = self.attributes.as_mut().map(std::mem::take) else { return };
         for (path, _) in self.unseen.iter().filter(|(_, stamp)| *stamp != CHANGED) {
             // A file that was asked for is among these although it is there.
             if !self.changed.contains(&path) || !matches!(self.root.locate(&path), Ok(Some(_))) {

@@ -128,6 +128,8 @@ pub(super) struct Inspector<'a> {
     pub defers_large: bool,
     /// Whether files with an unchanged stamp are hashed, to find damage.
     pub audits: bool,
+    /// Whether a backup keeps the pipes and device nodes.
+    pub is_backed_up: bool,
     /// The result of [`Inspector::is_removal_under_way`], which is found out once for each scan.
     pub removal: &'a OnceLock<bool>,
 }
@@ -265,11 +267,10 @@ impl Inspector<'_> {
             None if meta.is_link() && !CAPABILITIES.links => self.skip(path, NO_LINKS),
             None if meta.is_link() => self.skip(path, "its target is too long"),
             None => {
-                let why = match state.place.dir.special(&state.name)? {
-                    Some(_) => "it is a pipe or a device node, which only backups keep",
-                    None => "it is a socket",
-                };
-                site.skipped.add_harmless(site.path(path), &why);
+                if !self.is_backed_up || state.place.dir.special(&state.name)?.is_none() {
+                    site.skipped
+                        .add_harmless(site.path(path), &"it is a socket, a pipe or a device");
+                }
                 Outcome::Unreported
             }
         };

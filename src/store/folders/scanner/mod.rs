@@ -228,7 +228,7 @@ impl<'a> Scanner<'a> {
         self.loaded = Ok(Some(String::new()));
         if let Some(scanned) = &mut self.attributes {
             *scanned = ScannedAttributes::default();
-            scanned.trees.push("".into());
+            scanned.trees.insert("".into());
         }
         self.observe_known_rules("");
         self.walk(&self.root.top.clone());
@@ -524,6 +524,7 @@ impl<'a> Scanner<'a> {
                 paced: self.paced,
                 defers_large,
                 audits: self.verify_all,
+                is_backed_up: self.attributes.is_some(),
                 removal: &removal,
             }
             .inspect(targets);

@@ -1,13 +1,13 @@
 //! Chooses the attributes that a restore puts back. Only backups have any.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::attributes::{Attributes, Twins, WantedAttributes, parent};
 use crate::folder::FolderView;
 use crate::index::{FolderPath, Seen, is_within};
 use crate::replica::attribute_history::{AttributeHistory, NOW};
 use crate::restore::plan::RestorePlan;
-use crate::restore::{RestoreOptions, Select};
+use crate::restore::{FileVersion, RestoreOptions, Select};
 
 /// The attributes that a replica has listed.
 #[derive(Debug)]
@@ -26,82 +26,135 @@ impl Listed {
         options: &RestoreOptions,
         plan: &RestorePlan,
     ) -> Vec<WantedAttributes> {
-        let Listed { history, moment } = self;
         let is_copy = options.to.is_some();
-        // The files that stay as they are keep their attributes, unless those were recorded here.
-        let whole = moment.filter(|_| is_copy || history.recorder == Some(*folder.me));
-        let mut files = Vec::new();
-        let mut twins = Twins::default();
-        let mut others = BTreeMap::new();
-        let mut add_file = |path: &FolderPath, version: Seen, moment: u64, is_new: bool| {
-            let own = Attributes::of_file(path, &version.kind, |path| history.at(path, moment));
-            if let Some(attributes) = own.filter(|_| version.kind.has_content()) {
-                let twin = twins.of(path, &attributes, &version).filter(|_| is_new);
-                files.push(WantedAttributes {
-                    path: path.clone(),
-                    attributes,
-                    version: Some(version),
-                    twin,
-                });
-            }
+        let mut choice = Choice {
+            history: &self.history,
+            folder,
+            plan,
+            is_copy,
+            names: self.history.names_by_inode(),
+            twins: Twins::default(),
+            files: Vec::new(),
+            others: BTreeMap::new(),
         };
-        // These come first, so that a restored file becomes a name of one that is still there.
-        for (path, version) in moment.iter().flat_map(|moment| history.versions_at(*moment)) {
-            if let Some(moment) = whole.filter(|_| !is_copy && !plan.items.contains_key(path))
-                && folder.index.get(path).is_some_and(|row| row.seen() == *version)
-            {
-                add_file(&path.into(), version.clone(), moment, false);
+        plan.items
+            .iter()
+            .for_each(|(path, version)| choice.add_restored(path, version, self.moment));
+        // What is on another member keeps that member's attributes, and a member has no pipes.
+        if is_copy || self.history.recorder == Some(*folder.me) {
+            match self.moment {
+                Some(moment) => choice.add_unchanged(scope, moment),
+                None if options.select == Select::Previous => choice.add_deleted_specials(scope),
+                None => {}
             }
         }
-        for (path, restored) in &plan.items {
-            let version = Seen { kind: restored.kind.clone(), modified_ns: restored.modified_ns };
-            let Some(moment) = history.moment_of(path, &version, *moment) else { continue };
-            let is_missing = |directory: &&str| {
-                is_copy
-                    || !directory.is_empty()
-                        && !folder.index.has_below(directory)
-                        && folder.index.get(directory).is_none_or(|row| !row.kind().is_live())
-            };
-            let first = if version.kind.has_content() { parent(path) } else { Some(&**path) };
-            for directory in
-                std::iter::successors(first, |path| parent(path)).take_while(is_missing)
-            {
-                let own = || history.at(directory, moment).filter(Attributes::is_directory);
-                others.entry(directory).or_insert_with(own);
-            }
-            add_file(path, version, moment, true);
-        }
-        for (path, last) in history.last_of_all().filter(|(path, _)| is_within(path, scope)) {
-            let own = match (whole, options.select) {
-                (Some(moment), _) => {
-                    history.at(path, moment).filter(|own| own.is_directory() || own.is_special())
-                }
-                // Members have no pipes, so none is missing there.
-                (None, Select::Previous)
-                    if last.is_special() && (is_copy || history.recorder == Some(*folder.me)) =>
-                {
-                    let is_deleted = history.at(path, NOW).is_none()
-                        || parent(path).is_some_and(|it| others.contains_key(it));
-                    is_deleted.then(|| last.clone())
-                }
-                (None, _) => None,
-            };
-            if let Some(own) =
-                own.filter(|own| path.is_empty() || folder.keeps(path, own.is_directory()))
-            {
-                others.insert(path, Some(own));
-            }
-        }
-        let others = others.into_iter().rev().filter_map(|(path, attributes)| {
-            Some(WantedAttributes {
-                path: path.into(),
-                attributes: attributes?,
-                version: None,
-                twin: None,
-            })
+        choice.finish(scope)
+    }
+}
+
+struct Choice<'a> {
+    history: &'a AttributeHistory,
+    folder: &'a FolderView<'a>,
+    plan: &'a RestorePlan,
+    is_copy: bool,
+    /// The paths that each inode has ever had.
+    names: BTreeMap<u64, BTreeSet<&'a str>>,
+    twins: Twins,
+    files: Vec<WantedAttributes>,
+    /// Directories, pipes and device nodes, each with the moment of its attributes.
+    others: BTreeMap<&'a str, (u64, Attributes)>,
+}
+
+impl<'a> Choice<'a> {
+    /// Whether the folder has this version at a path, and keeps it.
+    fn stays(&self, path: &str, version: &Seen) -> bool {
+        !self.is_copy
+            && !self.plan.items.contains_key(path)
+            && self.folder.index.get(path).is_some_and(|row| row.seen() == *version)
+    }
+
+    fn add_file(&mut self, path: &FolderPath, version: Seen, moment: u64, is_new: bool) {
+        let own = Attributes::of_file(path, &version.kind, |path| self.history.at(path, moment));
+        let Some(attributes) = own.filter(|_| version.kind.has_content()) else { return };
+        // A name that is still there goes first, because it may be in use.
+        let names = attributes.inode().and_then(|inode| self.names.get(&inode));
+        let survivor = names.into_iter().flatten().find(|other| {
+            self.history.at(other, moment).is_some_and(|it| it.inode() == attributes.inode())
+                && self.stays(other, &version)
         });
-        files.extend(others);
-        if is_copy {
+        let twin = match survivor {
+            Some(survivor) => (**survivor != **path).then(|| (*survivor).into()),
+            None => self.twins.of(path, &attributes, &version),
+        };
+        let (path, version) = (path.clone(), Some(version));
+        self.files.push(WantedAttributes { path, attributes, version, twin, is_new });
+    }
+
+    /// Adds a path of the plan, and the directories that are made for it.
+    fn add_restored(&mut self, path: &'a FolderPath, restored: &FileVersion, at: Option<u64>) {
+        let version = Seen { kind: restored.kind.clone(), modified_ns: restored.modified_ns };
+        let Some(moment) = self.history.moment_of(path, &version, at) else { return };
+        let (index, is_copy) = (self.folder.index, self.is_copy);
+        let exists = |directory: &str| {
+            directory.is_empty()
+                || index.has_below(directory)
+                || index.get(directory).is_some_and(|row| row.kind().is_live())
+        };
+        let first = if version.kind.has_content() { parent(path) } else { Some(&**path) };
+        let above = std::iter::successors(first, |path| parent(path));
+        for directory in above.take_while(|directory| is_copy || !exists(directory)) {
+            let own = self.history.at(directory, moment).filter(Attributes::is_directory);
+            own.into_iter().for_each(|own| self.add_directory(directory, moment, own));
+        }
+        self.add_file(path, version, moment, true);
+    }
+
+    /// Of the states of a directory at several deletions, the last one counts. But the deletions
+    /// themselves have changed its time.
+    fn add_directory(&mut self, path: &'a str, moment: u64, own: Attributes) {
+        let is_better = self.others.get(path).is_none_or(|(known_at, known)| {
+            if known.is_like(&own) { moment < *known_at } else { moment > *known_at }
+        });
+        if is_better {
+            self.others.insert(path, (moment, own));
+        }
+    }
+
+    /// Adds all else that existed at a moment.
+    fn add_unchanged(&mut self, scope: &str, moment: u64) {
+        for (path, version) in self.history.versions_at(moment) {
+            if self.stays(path, version) {
+                self.add_file(&path.into(), version.clone(), moment, false);
+            }
+        }
+        for (path, _) in self.history.last_of_all().filter(|(path, _)| is_within(path, scope)) {
+            let own = self.history.at(path, moment);
+            let own = own.filter(|own| own.is_directory() || own.is_special());
+            self.others.extend(own.map(|own| (path, (moment, own))));
+        }
+    }
+
+    fn add_deleted_specials(&mut self, scope: &str) {
+        let all = self.history.last_of_all();
+        for (path, last) in all.filter(|(path, last)| last.is_special() && is_within(path, scope)) {
+            let has_lost_its_directory =
+                parent(path).is_some_and(|it| self.others.contains_key(it));
+            if self.history.at(path, NOW).is_none() || has_lost_its_directory {
+                self.others.insert(path, (NOW, last.clone()));
+            }
+        }
+    }
+
+    /// Each directory comes after what is in it.
+    fn finish(self, scope: &str) -> Vec<WantedAttributes> {
+        let Choice { folder, plan, mut files, .. } = self;
+        for (path, (_, attributes)) in self.others.into_iter().rev() {
+            if path.is_empty() || folder.keeps(path, attributes.is_directory()) {
+                let (path, version, twin) = (path.into(), None, None);
+                files.push(WantedAttributes { path, attributes, version, twin, is_new: false });
+            }
+        }
+        if self.is_copy {
             // The target directory is the user's own.
             files.retain(|one| is_within(&one.path, scope) && !plan.relative(&one.path).is_empty());
             for WantedAttributes { path, twin, .. } in &mut files {

@@ -36,7 +36,7 @@ fn sent_bytes(bench: &mut Bench) -> usize {
 #[test]
 fn the_cuts_keep_their_places_and_differ_for_each_key() {
     let file = noise(1, 1 << 20);
-    assert_eq!(lengths(1, &file), [0]);
+    assert_eq!(lengths(1, &file), [238_804, 204_260, 90_495, 103_708, 82_643, 71_402, 257_264]);
     let other = lengths(2, &file);
     assert!(lengths(1, &file).iter().all(|length| !other.contains(length)), "{other:?}");
 }

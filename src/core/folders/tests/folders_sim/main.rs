@@ -79,7 +79,10 @@ fn a_copy_that_only_receives_changes_nobody_else() {
 #[ignore = "full: slow"]
 fn who_can_only_read_has_the_same_and_changes_nothing() {
     let storm = Storm { changes: 40, faults: 10, disasters: 2, commands: 3, ..Storm::default() };
-    for_each_seed(move |seed| storm.run(seed, Setup { reads_only: true, ..some_members(seed) }));
+    let run = move |seed| storm.run(seed, Setup { reads_only: true, ..some_members(seed) });
+    // In this one, a file that only the reader has is deleted there, and then reverted.
+    run(201);
+    for_each_seed(run);
 }
 
 #[test]
