@@ -123,7 +123,9 @@ impl Status<'_> {
         let mut rows =
             self.view.index.starting_with(path).filter(|(other, _)| is_within(other, path));
         let entry = rows.next().map(|(_, row)| row.entry);
-        if !disk.exists && state == PathState::OnDemand {
+        // Below a file that was saved here later, a member's files stay on demand, too.
+        let is_deferred = entry.is_none() && disk.filter.selection.defers(path);
+        if !disk.exists && (state == PathState::OnDemand || is_deferred) {
             return Why::OnDemand;
         }
         let is_file = disk.exists && !disk.is_directory;

@@ -199,6 +199,8 @@ fn those_storms_free_files() {
 #[ignore = "full: slow"]
 fn the_laws_hold_while_people_edit_and_select() {
     let storm = Storm { changes: 50, selections: 10, faults: 6, ..Storm::default() };
+    // In this one, a file is saved in the place of a directory that is on demand.
+    storm.run(57, some_members(57));
     for_each_seed(move |seed| storm.run(seed, some_members(seed)));
 }
 
