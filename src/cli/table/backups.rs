@@ -36,7 +36,12 @@ pub fn backups(all: &Folders, now_ms: u64, style: TerminalStyle) -> String {
                 last.map(|ms| format!("! {name}: last complete {} ago\n", ago(ms, now_ms))),
             );
         }
-        for notice in folder.notices.iter().filter(|notice| notice.kind == NoticeKind::Replica) {
+        // A folder that has stopped is why its backup's state is unknown.
+        let is_shown = |kind| {
+            kind == NoticeKind::Replica
+                || kind == NoticeKind::Stopped && folder.replicas().next().is_some()
+        };
+        for notice in folder.notices.iter().filter(|notice| is_shown(notice.kind)) {
             notes += &format!("! {name}: {}\n", sentence(&notice.text));
             notes.extend(
                 notice.fixes.iter().map(|fix| format!("  {}\n", sentence(&fix.to_string()))),

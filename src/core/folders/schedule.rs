@@ -608,6 +608,18 @@ mod tests {
     }
 
     #[test]
+    fn a_large_folder_that_is_only_backed_up_is_polled_rarely() {
+        let second_scan_at = |is_lone| {
+            let mut schedule = Schedule { is_lone, ..Schedule::new(Time(0)) };
+            schedule.begin(0, Time(0));
+            let report = ScanReport { polling: Some(Polling::WatchLimit), ..ScanReport::default() };
+            schedule.end(0, report, Time::from_ms(5_000));
+            schedule.full_at
+        };
+        assert_eq!([false, true].map(second_scan_at), [55_000, 1_005_000].map(Time::from_ms));
+    }
+
+    #[test]
     fn a_file_that_never_rests_is_named_and_forced() {
         let moving = || ScanReport { moving: vec![target("log")], ..ScanReport::default() };
         let mut schedule = after_first_scan(moving());

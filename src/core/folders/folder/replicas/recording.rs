@@ -266,23 +266,24 @@ impl Replica {
 
     /// The attributes for the next record. They stay due until the log has them.
     pub(super) fn attribute_changes(
-        &self,
+        &mut self,
         folder: &FolderView,
         has_more: bool,
     ) -> AttributeChanges {
         let Recording { due, outdated, .. } = &self.recording;
         let outdated = outdated.iter_from("").take_while(|_| has_more || !due.is_empty());
-        let mut paths = due.iter_from("").chain(outdated).map(|item| item.path());
         let mut changes = AttributeChanges::default();
-        while !changes.is_full()
-            && let Some(path) = paths.next()
-        {
+        let mut needless = Vec::new();
+        for path in due.iter_from("").chain(outdated).map(|item| item.path()) {
             match self.judge_attributes(folder, &path) {
+                _ if changes.is_full() => break,
                 Verdict::Differs(attributes) => changes.push(path, attributes),
                 Verdict::Outdated(attributes) => changes.push(path, Some(attributes)),
-                Verdict::Settled | Verdict::Homeless => {}
+                // Such as a directory whose last file was deleted meanwhile.
+                Verdict::Settled | Verdict::Homeless => needless.push(path),
             }
         }
+        needless.iter().for_each(|path| _ = self.check_attributes(folder, path));
         changes
     }
 }
