@@ -12,7 +12,7 @@ use super::wants::Origin;
 use super::{Folder, Phase, Turn, view};
 use crate::browsing::NamedKind;
 use crate::contact::{Sighting, Urgency};
-use crate::copies::{Intake, Statement};
+use crate::copies::{Intake, SHORT_DIGEST, Statement};
 use crate::event::Effect;
 use crate::filter::is_rules_file;
 use crate::frame::{Absence, FolderFrame, MEMBERS_MAX, NamedEntry, Progress};
@@ -220,6 +220,12 @@ impl Folder {
         };
         let was_behind = member.backlog() != Some(0);
         member.reported(progress, turn.now);
+        // A read-only copy takes this node's side of a conflict, and does not send it back. If its
+        // own side was already on the way, only the digest shows that the conflict is over.
+        if statement.summary.digest == Some(self.index.digest() & SHORT_DIGEST) {
+            member.contested.clear();
+            member.refused.clear();
+        }
         let caught_up = member.backlog() == Some(0);
         self.stated(peer, statement, turn);
         self.contacts.confirmations += u64::from(was_behind && caught_up);

@@ -171,9 +171,14 @@ impl Replica {
                 && row.as_ref().map_or(theirs.kind.is_live(), |row| {
                     theirs.version > row.entry.version && theirs.kind != row.entry.kind
                 });
+            // A read-only copy cannot answer, and the writers may all leave the directory out.
+            let can_wait = !folder.writes()
+                && theirs.kind == Kind::Directory
+                && row.as_ref().is_none_or(|row| !row.entry.kind.is_live());
             return match slot.stored.condition {
                 Condition::Lost if is_news => Step::Lost,
                 _ if !is_news || is_left_out() => row.map_or(Step::Nothing, Step::Upload),
+                _ if can_wait => Step::Nothing,
                 _ => Step::Ask,
             };
         }

@@ -82,6 +82,8 @@ fn who_can_only_read_has_the_same_and_changes_nothing() {
     let run = move |seed| storm.run(seed, Setup { reads_only: true, ..some_members(seed) });
     // In this one, a file that only the reader has is deleted there, and then reverted.
     run(201);
+    // In this one, the two sides of a conflict cross on the link.
+    run(507);
     for_each_seed(run);
 }
 

@@ -319,6 +319,8 @@ fn claims_are_true_in_rare_orders_of_events() {
 #[ignore = "full: slow"]
 fn every_claim_is_true_wherever_features_meet() {
     static RUNS: Mutex<Vec<BTreeSet<Feature>>> = Mutex::new(Vec::new());
+    // In this one, only a read-only copy selects an empty directory that nobody vouches for.
+    run(116);
     for_seeds(SEEDS, |seed| {
         let features = run(seed);
         RUNS.lock().unwrap().push(features);
