@@ -115,8 +115,8 @@ impl Watcher {
         take(&mut self.inbox.notices.lock())
     }
 
-    /// The path from which a file was just renamed. Only Linux tells, and the tree at `root` is told
-    /// each rename once.
+    /// The path from which a file was just renamed. Only Linux tells, and the tree at `root` is
+    /// told each rename once.
     pub fn take_origin(&self, path: &Path, root: &Path) -> Option<PathBuf> {
         let mut renames = self.inbox.renames.lock();
         let Rename { from, at, told } = renames.get_mut(path)?;

@@ -217,7 +217,8 @@ impl Change {
             // The rights of one group must not go to another.
             mode &= !GROUP_BITS | mode << 3;
         }
-        // A backup is another device's word. And a user who owns the file could have chosen its content.
+        // A backup is another device's word. And a user who owns the file could have chosen its
+        // content.
         let may_raise =
             old.is_dir() || is_root() && has_user && has_group && [0, user].contains(&old.user);
         let raised = mode & SETUID_AND_SETGID & !inode.meta()?.mode;

@@ -34,12 +34,16 @@ fn replicated<const N: usize>(labels: [&str; N], policy: &[&str]) -> [Machine; N
     machines
 }
 
+fn on_a_list(admin: &Machine, others: &[&Machine]) {
+    for other in others {
+        wait_until("the admin knows the device", || admin.node().sees(&other.id) == "alive");
+    }
+    enable_list(admin, others);
+}
+
 pub(super) fn replicate(machines: &[&Machine], policy: &[&str]) {
     let (admin, replica) = (machines[0], machines[1]);
-    for machine in &machines[1..] {
-        wait_until("the admin knows the device", || admin.node().sees(&machine.id) == "alive");
-    }
-    enable_list(admin, &machines[1..]);
+    on_a_list(admin, &machines[1..]);
     admin.add(&[]);
     share_encrypted(admin, replica);
     until_offered(replica, 1);

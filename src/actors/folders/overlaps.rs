@@ -9,7 +9,8 @@ use kith_store::folders::Folder;
 use super::Folders;
 
 impl Folders {
-    /// The folders that another one may contain or lie in. `is_backup`: whether that one is only backed up.
+    /// The folders that another one may contain or lie in. `is_backup`: whether that one is only
+    /// backed up.
     pub(super) fn may_overlap(&self, is_backup: bool) -> BTreeSet<FolderId> {
         let all = self.store.folders().into_iter().map(|folder| folder.key.id());
         all.filter(|id| is_backup || self.core.is_only_backed_up(id)).collect()

@@ -43,7 +43,8 @@ pub struct AddFolder {
     pub merge: bool,
     /// Whether the ticket may name encrypted replicas of other folders.
     pub plain: bool,
-    /// Whether a new folder is made for a backup. It may then be read-only, and overlap with others.
+    /// Whether a new folder is made for a backup. It may then be read-only, and overlap with
+    /// others.
     pub is_backup: bool,
     pub excludes_caches: bool,
 }

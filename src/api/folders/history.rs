@@ -115,7 +115,8 @@ pub struct Restored {
     /// The first 100 of those, each with what it lacks.
     #[serde(default)]
     pub attribute_lacks: Vec<RestoreFailure>,
-    /// Restoring at this time brings the replaced files back, Unix milliseconds; none if nothing was replaced.
+    /// Restoring at this time brings the replaced files back, Unix milliseconds; none if nothing
+    /// was replaced.
     pub undo_ms: Option<u64>,
     /// Members whose history is missing, because they are offline or did not answer.
     pub unasked: Vec<FolderMember>,

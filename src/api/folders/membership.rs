@@ -64,8 +64,8 @@ pub struct AskFolder {
     /// Whether the ticket may name encrypted replicas of other folders, which can then read this one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub plain: bool,
-    /// Without a ticket, whether the folder is made for a backup. Its directory may then be read-only, contain other
-    /// folders or lie in one. Such a folder cannot be shared.
+    /// Without a ticket, whether the folder is made for a backup. Its directory may then be
+    /// read-only, contain other folders or lie in one. Such a folder cannot be shared.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub backup: bool,
     /// Whether `~/.cache` and the directories with a `CACHEDIR.TAG` are left out.

@@ -226,20 +226,23 @@ fn resolve(client: &Client, names: Vec<String>) -> Result<Vec<Device>, CliError>
     names.into_iter().map(device).collect()
 }
 
-/// The folder at a directory. A folder's name counts only if nothing here has that name. A directory
-/// inside a synced folder is refused, unless it is wanted for a backup.
+/// The folder at a directory. A folder's name counts only if nothing here has that name. A
+/// directory inside a synced folder is refused, unless it is wanted for a backup.
 fn existing(client: &Client, dir: &Path, is_backup: bool) -> Result<Option<Folder>, CliError> {
     let text =
         if naming::is_missing(dir) { dir.to_string_lossy().into_owned() } else { absolute(dir)? };
-    let is_synced = |folder: &Folder| {
-        folder.members.is_empty() || folder.members.len() > folder.replicas().count()
-    };
+    let is_synced = |folder: &Folder| folder.members.is_empty() || has_other_members(folder);
     match naming::locate(&naming::list(client)?, &text) {
         Ok((around, is_root)) if is_root || !is_backup && is_synced(around) => {
             naming::whole(client, &text).map(Some)
         }
         _ => Ok(None),
     }
+}
+
+/// Whether a device other than an encrypted replica has the folder.
+fn has_other_members(folder: &Folder) -> bool {
+    folder.members.len() > folder.replicas().count()
 }
 
 fn add(client: &Client, dir: &Path, mode: FolderMode) -> Result<Folder, CliError> {
@@ -373,7 +376,7 @@ pub fn backup(flags: &Flags, args: &BackupArgs, style: TerminalStyle) -> Result<
 }
 
 fn exclude_caches(client: &Client, folder: &Folder) -> Result<(), CliError> {
-    if folder.members.len() > folder.replicas().count() {
+    if has_other_members(folder) {
         let name = folder_argument(&folder.name, folder.key());
         return Err(CliError::usage(
             "nothing was changed",

@@ -72,12 +72,15 @@ impl Attributes {
         Attributes { form: Form::File { inode: None }, mode, user, group, extended: Vec::new() }
     }
 
-    /// The attributes of a file or link, given those of all paths.
+    /// The attributes of a file or link, given those of all paths. None for any other kind.
     pub fn of_file(
         path: &str,
         kind: &Kind,
         recorded: impl Fn(&str) -> Option<Attributes>,
     ) -> Option<Attributes> {
+        if !kind.has_content() {
+            return None;
+        }
         let is_link = matches!(kind, Kind::Link { .. });
         let is_executable = matches!(kind, Kind::File { executable: true, .. });
         let Some(mut own) = recorded(path).filter(|own| matches!(own.form, Form::File { .. }))
@@ -148,11 +151,15 @@ impl ScannedAttributes {
     pub fn add_unseen(&mut self, path: &str) {
         // Nothing changes in a directory that was not read. But an earlier scan may have read that
         // of a path that was asked for.
-        let is_read = |directory| self.items.get(directory).is_some_and(|it| !it.is_empty());
-        if self.trees.contains(path) || parent(path).is_some_and(is_read) {
+        if self.trees.contains(path) || has_directory_of(&self.items, path) {
             self.items.insert(path, &[]);
         }
     }
+}
+
+/// Whether the scans that have reported these items have read the directory of a path.
+pub(crate) fn has_directory_of(items: &PackedMap, path: &str) -> bool {
+    parent(path).and_then(|directory| items.get(directory)).is_some_and(|value| !value.is_empty())
 }
 
 /// Finds the paths that are names of one file.

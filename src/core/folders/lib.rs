@@ -247,7 +247,8 @@ impl Folders {
         self.access.is_replica(&self.home.me)
     }
 
-    /// Whether a folder has a replica, and neither another member nor an offer that could bring one.
+    /// Whether a folder has a replica, and neither another member nor an offer that could bring
+    /// one.
     pub fn is_only_backed_up(&self, id: &FolderId) -> bool {
         let is_offered =
             |row: &ShareRow| row.share.is_some_and(|share| share.state != ShareState::Declined);

@@ -235,7 +235,8 @@ impl FolderStore {
         Ok(folder)
     }
 
-    /// The other folders that a directory contains or lies in, with their roots. This does not block.
+    /// The other folders that a directory contains or lies in, with their roots. This does not
+    /// block.
     pub fn overlapping(&self, path: &Path, id: &FolderId) -> Vec<(FolderId, PathBuf)> {
         let others = self.sites().into_iter().filter(|site| site.id != *id);
         let roots = others.map(|site| (site.id, site.real_root.lock().clone()));

@@ -305,7 +305,8 @@ impl Site {
 
     /// Opens [`OWN_DIRECTORY`], given the open root.
     pub fn own_of(&self, root: &Dir) -> io::Result<Dir> {
-        self.home(root)?.child(OWN_DIRECTORY.as_bytes())
+        let home = self.detached.is_some().then(|| self.home(root)).transpose()?;
+        home.as_ref().unwrap_or(root).child(OWN_DIRECTORY.as_bytes())
     }
 
     /// Opens a directory in [`OWN_DIRECTORY`], which must exist itself.

@@ -2,19 +2,11 @@
 
 use std::fs;
 
-use super::{CODE, STORE, directory, recover};
-use crate::common::wait_until;
+use super::{CODE, STORE, directory, on_a_list, recover};
 use crate::folders::machine::{Machine, names, running, share};
-use crate::folders::sharing::{enable_list, until_offered};
+use crate::folders::sharing::until_offered;
 
 const TAG: &str = "Signature: 8a477f597d28d172789f06886806bc55\n";
-
-fn on_a_list(admin: &Machine, others: &[&Machine]) {
-    for other in others {
-        wait_until("the admin knows the device", || admin.node().sees(&other.id) == "alive");
-    }
-    enable_list(admin, others);
-}
 
 /// Backs a directory up, and keeps the code.
 fn back_up(laptop: &Machine, dir: &str, server: &Machine, options: &[&str]) {

@@ -1,6 +1,6 @@
 //! The attributes on this disk, as the scans have read them. They are read only for backups.
 
-use crate::attributes::{Attributes, ScannedAttributes, parent};
+use crate::attributes::{Attributes, ScannedAttributes, has_directory_of};
 use crate::packed::PackedMap;
 use crate::replica::decode;
 use crate::scan::Scope;
@@ -23,7 +23,8 @@ struct Walk {
     scan: u64,
     /// Whether the user waits for it.
     is_awaited: bool,
-    /// What other scans have read since it began, which may be newer than what it is going to report.
+    /// What other scans have read since it began, which may be newer than what it is going to
+    /// report.
     meanwhile: Vec<ScannedAttributes>,
 }
 
@@ -98,11 +99,10 @@ impl DiskAttributes {
     }
 
     pub fn of(&self, path: &str) -> Reading {
-        let is_read = |directory| self.items.get(directory).is_some_and(|value| !value.is_empty());
         match self.items.get(path) {
             Some([]) => Reading::Unseen,
             Some(value) => Reading::Own(decode(value).expect("the scan has encoded them")),
-            None if parent(path).is_some_and(is_read) => Reading::NoneOfItsOwn,
+            None if has_directory_of(&self.items, path) => Reading::NoneOfItsOwn,
             None => Reading::Unknown,
         }
     }

@@ -63,7 +63,8 @@ struct Wanted {
 /// How a part is put together.
 struct Recipe {
     hash: [u8; 32],
-    /// The numbers of its objects among the wanted ones. The first may be the last of the part before.
+    /// The numbers of its objects among the wanted ones. The first may be the last of the part
+    /// before.
     objects: Range<usize>,
 }
 

@@ -88,7 +88,8 @@ pub struct RecordContent {
     pub changes: List<PathChange, ITEMS_MAX>,
     /// The digest of the writer's index, which tells other members how far it has come.
     pub digest: u64,
-    /// The device whose attributes the replica keeps, if this record says so. Format 1 ends before this.
+    /// The device whose attributes the replica keeps, if this record says so. Format 1 ends before
+    /// this.
     pub recorder: Option<Recorder>,
     pub attributes: List<AttributeChange, ITEMS_MAX>,
 }

@@ -71,7 +71,8 @@ pub trait RecoveryTarget {
         Present::Pieces(Vec::new())
     }
 
-    /// Makes a path another name of a file that it has taken. If it returns false, the path is fetched.
+    /// Makes a path another name of a file that it has taken. If it returns false, the path is
+    /// fetched.
     fn link(&mut self, _path: &str, _entry: &Entry, _twin: &str) -> bool {
         false
     }
@@ -172,7 +173,8 @@ impl Recovery {
     }
 
     /// The attributes of the wanted paths and of all directories but the root. Each directory comes
-    /// after what is in it, because it may be closed to its owner, and its time changes with its names.
+    /// after what is in it, because it may be closed to its owner, and its time changes with its
+    /// names.
     pub fn attributes(
         &self,
         is_wanted: impl Fn(&str) -> bool,
@@ -192,7 +194,8 @@ impl Recovery {
         });
         let others = Vec::from_iter(others.map(|(path, (_, own))| wanted(path.into(), own, None)));
         let files = self.paths().filter_map(move |(path, StoredEntry { entry, .. })| {
-            let attributes = attributes_of(ledger, &path, &entry).filter(|_| is_wanted(&path))?;
+            let own = Attributes::of_file(&path, &entry.kind, |path| ledger.attributes(path));
+            let attributes = own.filter(|_| is_wanted(&path))?;
             Some(wanted(path, attributes, Some(Seen::of(&entry))))
         });
         files.chain(others.into_iter().rev())
@@ -232,11 +235,6 @@ impl Recovery {
         }
         Ok(())
     }
-}
-
-fn attributes_of(ledger: &Ledger, path: &str, entry: &Entry) -> Option<Attributes> {
-    let of_file = || Attributes::of_file(path, &entry.kind, |path| ledger.attributes(path));
-    entry.kind.has_content().then(of_file)?
 }
 
 /// Hands paths to the target. Returns whether it goes on.

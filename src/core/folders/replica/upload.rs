@@ -170,7 +170,8 @@ impl Upload<'_> {
         if stored_bytes(file.content.bytes + waiting) <= self.room {
             return Ok(());
         }
-        // The replica may have most of it. The table is kept, because this is tried again and again.
+        // The replica may have most of it. The table is kept, because this is tried again and
+        // again.
         let root = self.cipher.root(&file.content);
         let known = self.recent.get(&root);
         let known = known.and_then(|root| Table::read(self.cipher, &file.content, &root));

@@ -25,6 +25,7 @@ pub(crate) fn open(dir: &File, name: &[u8]) -> io::Result<File> {
 pub(crate) fn extended(file: &File) -> io::Result<Extended> {
     let path = &path_of(file);
     read_extended(
+        |_| true,
         |list| list.map_or_else(|| fs::listxattr_query(path), |list| fs::listxattr(path, list)),
         |name, value| match value {
             None => fs::getxattr_query(path, name),
@@ -36,6 +37,7 @@ pub(crate) fn extended(file: &File) -> io::Result<Extended> {
 pub(crate) fn extended_at(dir: &File, name: &[u8]) -> io::Result<Extended> {
     let path = &[path_of(dir).as_bytes(), b"/", name].concat()[..];
     read_extended(
+        |_| true,
         |list| list.map_or_else(|| fs::llistxattr_query(path), |list| fs::llistxattr(path, list)),
         |name, value| match value {
             None => fs::lgetxattr_query(path, name),

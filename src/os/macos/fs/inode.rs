@@ -8,8 +8,8 @@ use rustix::fs::{self, Mode, OFlags, XattrFlags, openat};
 
 use crate::inode::{Extended, Special};
 pub(crate) use crate::unix::fs::access::set_mode;
+use crate::unix::fs::inode::{extended_of, times};
 pub(crate) use crate::unix::fs::inode::{is_root, make_hard_link, special};
-use crate::unix::fs::inode::{read_extended, times};
 
 /// The system gives this to nearly every file, and lets no program set it.
 const PROVENANCE: &[u8] = b"com.apple.provenance";
@@ -20,15 +20,7 @@ pub(crate) fn open(dir: &File, name: &[u8]) -> io::Result<File> {
 }
 
 pub(crate) fn extended(file: &File) -> io::Result<Extended> {
-    let mut all = read_extended(
-        |list| list.map_or_else(|| fs::flistxattr_query(file), |list| fs::flistxattr(file, list)),
-        |name, value| match value {
-            None => fs::fgetxattr_query(file, name),
-            Some(value) => fs::fgetxattr(file, name, value),
-        },
-    )?;
-    all.retain(|(name, _)| name != PROVENANCE);
-    Ok(all)
+    extended_of(file, |name| name != PROVENANCE)
 }
 
 pub(crate) fn extended_at(dir: &File, name: &[u8]) -> io::Result<Extended> {

@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io;
 
-use rustix::fs::{AtFlags, FileType, Timestamps, linkat, major, minor, statat};
+use rustix::fs::{self, AtFlags, FileType, Timestamps, linkat, major, minor, statat};
 use rustix::io::Errno;
 
 use crate::inode::{Extended, Special};
@@ -12,8 +12,21 @@ pub(crate) fn is_root() -> bool {
     rustix::process::geteuid().is_root()
 }
 
-/// Reads all extended attributes. Given no buffer, each call returns the length that it needs.
+/// The wanted extended attributes of an open file.
+pub(crate) fn extended_of(file: &File, is_wanted: impl Fn(&[u8]) -> bool) -> io::Result<Extended> {
+    read_extended(
+        is_wanted,
+        |list| list.map_or_else(|| fs::flistxattr_query(file), |list| fs::flistxattr(file, list)),
+        |name, value| match value {
+            None => fs::fgetxattr_query(file, name),
+            Some(value) => fs::fgetxattr(file, name, value),
+        },
+    )
+}
+
+/// Reads extended attributes. Given no buffer, each call returns the length that it needs.
 pub(crate) fn read_extended(
+    is_wanted: impl Fn(&[u8]) -> bool,
     list: impl Fn(Option<&mut [u8]>) -> rustix::io::Result<usize>,
     get: impl Fn(&[u8], Option<&mut [u8]>) -> rustix::io::Result<usize>,
 ) -> io::Result<Extended> {
@@ -22,7 +35,7 @@ pub(crate) fn read_extended(
         names => names?,
     };
     let mut all = Extended::new();
-    for name in names.split(|byte| *byte == 0).filter(|name| !name.is_empty()) {
+    for name in names.split(|byte| *byte == 0).filter(|name| !name.is_empty() && is_wanted(name)) {
         all.push((name.to_vec(), read_value(|buffer| get(name, buffer))?));
     }
     all.sort_unstable();

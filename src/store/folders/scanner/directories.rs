@@ -22,7 +22,8 @@ pub(super) fn must_inspect(root: &Root, place: &Place, names: &[Vec<u8>]) -> boo
             && needs_entry(root, place).unwrap_or(true)
 }
 
-/// A quick test with only the names in a directory. If it fails, only a pipe can make [`needs_entry`] true.
+/// A quick test with only the names in a directory. If it fails, only a pipe can make
+/// [`needs_entry`] true.
 fn may_need_entry(filter: &Filter, directory: &str, names: &[Vec<u8>]) -> bool {
     let may_be_ignored =
         |name| [false, true].iter().any(|it| is_ignored(filter, directory, name, *it));
@@ -53,7 +54,7 @@ pub(super) fn needs_entry(root: &Root, place: &Place) -> io::Result<bool> {
         }
         Ok(false)
     };
-    if has_synced(&sample)? || has_synced(&place.dir.list()?)? {
+    if has_synced(&sample)? || sample.len() >= SAMPLE && has_synced(&place.dir.list()?)? {
         return Ok(false);
     }
     Ok(!is_left_over(root, path)?)

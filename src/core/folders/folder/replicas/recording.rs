@@ -137,7 +137,7 @@ impl Replicas {
 }
 
 impl Replica {
-    /// The recorder that the log names, if it still takes part.
+    /// The recorder that the log names, if it is still a trusted member.
     fn recorder(&self, folder: &FolderView) -> Option<&Recorder> {
         let has_left = |id| folder.state.members.get(id).is_some_and(|member| member.left);
         let named = self.log.ledger.recorder.as_ref().filter(|_| !self.takes_over);
@@ -153,7 +153,7 @@ impl Replica {
     /// The recorder for the next record.
     pub(super) fn next_recorder(&self, folder: &FolderView) -> Option<Recorder> {
         let me = || Recorder { id: *folder.me, name: Text::first_of(folder.label) };
-        self.is_recorder(folder).then(me).or(self.log.ledger.recorder.clone())
+        self.is_recorder(folder).then(me).or_else(|| self.log.ledger.recorder.clone())
     }
 
     fn judge_attributes(&self, folder: &FolderView, path: &str) -> Verdict {

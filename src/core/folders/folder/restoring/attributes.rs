@@ -75,7 +75,7 @@ impl<'a> Choice<'a> {
 
     fn add_file(&mut self, path: &FolderPath, version: Seen, moment: u64, is_new: bool) {
         let own = Attributes::of_file(path, &version.kind, |path| self.history.at(path, moment));
-        let Some(attributes) = own.filter(|_| version.kind.has_content()) else { return };
+        let Some(attributes) = own else { return };
         // A name that is still there goes first, because it may be in use.
         let names = attributes.inode().and_then(|inode| self.names.get(&inode));
         let survivor = names.into_iter().flatten().find(|other| {
