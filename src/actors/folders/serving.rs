@@ -106,7 +106,7 @@ impl Server {
         while let Ok((folder, right)) = admitted {
             *used = Some(folder);
             let request = messages
-                .read(if right == Right::Read { READ_REQUEST_BYTES_MAX } else { MESSAGE_BYTES_MAX })
+                .read(if right.writes() { MESSAGE_BYTES_MAX } else { READ_REQUEST_BYTES_MAX })
                 .await?;
             admitted = self.right(&greeting, member);
             if let Ok((_, right)) = admitted {
@@ -132,7 +132,7 @@ impl Server {
             None => self
                 .store
                 .folder_of_code(&greeting.key)
-                .map(|folder| (folder, Right::Read))
+                .map(|folder| (folder, Right::Recover))
                 .ok_or(Denial::NoAccess),
         }
     }
@@ -153,7 +153,7 @@ impl Server {
             .or_insert_with(|| Mark::of(&self.store, &folder));
         let listed =
             self.access.borrow().replicas().find(|(of, id, _)| *of == folder.0 && *id == self.me);
-        let Some((.., keys)) = listed.filter(|_| right != Right::Read) else { return Ok(admitted) };
+        let Some((.., keys)) = listed.filter(|_| right.writes()) else { return Ok(admitted) };
         let name = greeting.name.clone();
         let greeted = self
             .workers

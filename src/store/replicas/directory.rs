@@ -219,6 +219,6 @@ impl ReplicaConversation for Offline {
     }
 
     fn receive(&mut self) -> Result<ReplicaResponse, ReplicaError> {
-        Ok(self.0.answer(self.1.pop_front().ok_or(ReplicaError::Protocol)?, Right::Read, unix_ms()))
+        Ok(self.0.answer(self.1.pop_front().ok_or(ReplicaError::Protocol)?, Right::Recover, unix_ms()))
     }
 }

@@ -45,7 +45,7 @@ fn members_that_are_never_on_together_converge_and_keep_both_sides_of_a_conflict
 
 #[test]
 #[ignore = "full: slow"]
-fn renames_and_copies_upload_no_content_and_an_edit_uploads_one_piece() {
+fn renames_and_copies_upload_no_content_and_an_edit_uploads_only_the_chunks_around_it() {
     let [desk, vps] = replicated(["desk", "vps"], &[]);
     let cost = |change: &dyn Fn()| {
         traffic(&vps, || {
@@ -53,12 +53,14 @@ fn renames_and_copies_upload_no_content_and_an_edit_uploads_one_piece() {
             desk.wait_for(&[&vps]);
         })
     };
-    assert!(cost(&|| desk.write_atomically("a", noise(1, 1_024 * KIB))) > 1_024 * KIB);
+    assert!(cost(&|| desk.write_atomically("a", noise(1, 4_096 * KIB))) > 4_096 * KIB);
+    // The cuts depend on a random key. Wherever they are, the last bytes are in the last chunk,
+    // which has at most 512 KiB.
     let edit = cost(&|| {
         let file = File::options().write(true).open(desk.path("a")).expect("there");
-        file.write_all_at(b"12345", 500_000).expect("written");
+        file.write_all_at(b"1", 4_096 * KIB as u64 - 1).expect("written");
     });
-    assert!(edit < 256 * KIB, "{edit}");
+    assert!(edit < (512 + 64) * KIB, "{edit}");
     for (rekeys, script) in [
         (false, "mv notes/a notes/b"),
         (true, "mv notes/b notes/c"),

@@ -200,13 +200,13 @@ impl Host {
         unix_ms: u64,
     ) -> ReplicaResponse {
         use ReplicaRequest::{Append, Put, Refill, Scrub};
-        // A writer must not build on a record that a power failure could undo.
+        // A member must not see a record that a power failure could undo. A writer would build on
+        // it, and a reader would report a rollback.
         let is_durable = matches!(&self.saved, FoundContents::Read(saved, _) if saved.head == self.contents.head);
-        let writes = matches!(request, Put(_) | Append(_) | Scrub(_) | Refill(_))
-            || self.failed
-            || !is_durable;
+        let writes = right.writes() && matches!(request, Put(_) | Append(_) | Scrub(_) | Refill(_))
+            || right != Right::Recover && (self.failed || !is_durable);
         let answer =
-            self.refresh(writes && right != Right::Read).and_then(|()| match (request, right) {
+            self.refresh(writes).and_then(|()| match (request, right) {
                 (ReplicaRequest::Summary, _) => {
                     if self.state.missing > 0 {
                         self.reload(false)?;
@@ -220,7 +220,7 @@ impl Host {
                 }
                 (ReplicaRequest::Has(names), _) => Ok(ReplicaResponse::Has(self.has(&names))),
                 (ReplicaRequest::Get(names), _) => self.get(&names),
-                (_, Right::Read) => Err(Denial::NoAccess),
+                (_, Right::Recover | Right::Read) => Err(Denial::NoAccess),
                 // A member has left out a file that does not fit.
                 (Put(objects), _) if objects.is_empty() => {
                     self.fullness.left_out(self.room()?, self.state.age_s);

@@ -38,6 +38,8 @@ pub fn binding(member: &NodeId, replica: &NodeId) -> Vec<u8> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Right {
+    /// Fetch whatever a failing disk still yields, even a record that a power failure would undo.
+    Recover,
     /// Fetch records and objects.
     Read,
     /// Also add them.
@@ -47,6 +49,12 @@ pub enum Right {
         /// The caller, which must sign them too.
         device: NodeId,
     },
+}
+
+impl Right {
+    pub fn writes(self) -> bool {
+        matches!(self, Right::Write { .. })
+    }
 }
 
 impl Greeting {

@@ -215,7 +215,8 @@ impl Replica {
                 && row.kind().is_live()
                 && self.log.ledger.get(&path).is_none_or(|slot| {
                     match row.entry.judge(&slot.stored.entry) {
-                        Verdict::Same => slot.number > file.number,
+                        // Only a checkpoint has both in one record, and it hides their order.
+                        Verdict::Same => slot.number >= file.number,
                         verdict => verdict == Verdict::Keep,
                     }
                 })

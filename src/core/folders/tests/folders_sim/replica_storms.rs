@@ -33,18 +33,22 @@ fn members_that_never_meet_converge_after_any_faults() {
 #[test]
 #[ignore = "full: slow"]
 fn members_that_never_meet_keep_the_laws_when_everything_happens_at_once() {
-    for_seeds(SEEDS, |seed| {
-        EVERYTHING.run(seed, Setup { confirm_deletes: seed & 2 == 0, ..apart(seed) })
-    });
+    let run = |seed| EVERYTHING.run(seed, Setup { confirm_deletes: seed & 2 == 0, ..apart(seed) });
+    // In this one, a checkpoint repeats a file beside the new files of a directory in its place.
+    run(858);
+    for_seeds(SEEDS, run);
 }
 
 #[test]
 #[ignore = "full: slow"]
 fn members_that_never_meet_take_nothing_from_one_that_only_receives() {
     let storm = Storm { changes: 40, disasters: 2, commands: 3, ..FAULTS };
-    for_seeds(SEEDS, move |seed| {
+    let run = move |seed| {
         storm.run(seed, Setup { receive_only: true, reads_only: seed & 2 == 0, ..apart(seed) })
-    });
+    };
+    // In this one, the reader asks while a record is written but cannot be synced.
+    run(389);
+    for_seeds(SEEDS, run);
 }
 
 #[test]
@@ -73,5 +77,8 @@ fn the_laws_hold_with_two_replicas_and_links_between_the_members() {
 #[test]
 #[ignore = "full: slow"]
 fn members_that_never_meet_lose_nothing_while_the_replica_loses_data() {
-    for_seeds(SEEDS, |seed| FAULTS.run(seed, Setup { replica_damages: 4, ..apart(seed) }));
+    let run = |seed| FAULTS.run(seed, Setup { replica_damages: 4, ..apart(seed) });
+    // In this one, a record is lost that no member has ever seen.
+    run(681);
+    for_seeds(SEEDS, run);
 }

@@ -1,9 +1,11 @@
 //! A random run: people change files while accidents happen, then everything must settle.
 
 use kith_folders::FolderRow;
-use kith_folders::event::Command;
+use kith_folders::event::{Answer, Command};
 use kith_folders::filter::RULES_FILE;
+use kith_folders::replica::protocol::ReplicaError;
 use kith_folders::replica::status::ReplicaCommand;
+use kith_folders::restore::FolderRefusal;
 
 use crate::accidents::{Accident, Step};
 use crate::world::{Next, SECOND, Setup, World, replica_id};
@@ -105,11 +107,25 @@ impl World {
     /// A person has the replica verified, and later dismisses the reports.
     fn verify_replica(&mut self) {
         self.run_for(REPAIRS);
-        let job =
-            self.command(0, Command::Replica(replica_id(0), ReplicaCommand::Verify { all: false }));
-        self.run_for(CALM);
-        assert!(self.answers[&job].is_ok(), "{:?}", self.answers[&job]);
+        let verify = ReplicaCommand::Verify { all: false };
+        let mut verified = self.await_replica(verify);
+        // If a record was lost before even its writer knew that it was stored, nobody has a copy.
+        let replica = &self.replicas[0];
+        let mut numbers = replica.summary().base..replica.summary().head.next;
+        if verified == Err(FolderRefusal::Replica(ReplicaError::Incomplete.to_string()))
+            && numbers.any(|number| !replica.delivered.contains(&number))
+        {
+            verified =
+                self.await_replica(ReplicaCommand::GiveUp).and_then(|_| self.await_replica(verify));
+        }
+        assert!(verified.is_ok(), "{verified:?}");
         self.all().for_each(|i| _ = self.command(i, Command::Dismiss));
+    }
+
+    fn await_replica(&mut self, command: ReplicaCommand) -> Result<Answer, FolderRefusal> {
+        let job = self.command(0, Command::Replica(replica_id(0), command));
+        self.run_for(CALM);
+        self.answers[&job].clone()
     }
 
     /// People deal with what the status shows, and then all laws must hold.

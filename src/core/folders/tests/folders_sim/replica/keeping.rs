@@ -47,7 +47,7 @@ pub struct Keeping {
 
 impl Replica {
     fn ask(&mut self, request: ReplicaRequest) -> ReplicaResponse {
-        self.host.answer(request, Right::Read, 0)
+        self.host.answer(request, Right::Recover, 0)
     }
 
     fn records(&mut self) -> BTreeMap<u64, DatedRecord> {

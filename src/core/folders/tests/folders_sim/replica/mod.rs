@@ -39,6 +39,8 @@ pub struct Replica {
     pub names: std::collections::BTreeSet<[u8; 16]>,
     /// Number of records without keys that it has sent.
     pub records_sent: usize,
+    /// The numbers of the records that have reached a member, or that one knows to be stored.
+    pub delivered: BTreeSet<u64>,
     /// The copy of its log on each machine.
     pub copies: BTreeMap<usize, Arc<LogCopy>>,
     /// Whether a scenario has damaged its storage, which members cannot know at once.
@@ -65,6 +67,7 @@ impl Replica {
             objects: 0,
             names: Default::default(),
             records_sent: 0,
+            delivered: BTreeSet::new(),
             copies: BTreeMap::new(),
             is_tampered: false,
             skew_ms: 0,
@@ -87,7 +90,7 @@ impl Replica {
 
     pub fn recovery(&mut self, moment: Moment) -> Result<Recovery, RecoveryError> {
         let codes = self.codes.clone();
-        let session = &mut self.session(Ok(Right::Read), 0);
+        let session = &mut self.session(Ok(Right::Recover), 0);
         let opened = Vec::from_iter(codes.iter().map(|code| Archive::open(session, code)));
         let keys = |archive: &Archive| archive.keys().len();
         let best = opened.into_iter().max_by_key(|opened| opened.as_ref().map_or(0, keys));
@@ -146,7 +149,8 @@ pub struct Session<'a> {
     replica: &'a mut Replica,
     right: Result<Right, Denial>,
     unix_ms: u64,
-    answers: VecDeque<ReplicaResponse>,
+    /// Each with the number of the record that its request appends.
+    answers: VecDeque<(ReplicaResponse, Option<u64>)>,
     puts: usize,
     /// Number of requests and answers that pass before the stream breaks.
     pub messages_left: usize,
@@ -170,10 +174,15 @@ impl ReplicaConversation for Session<'_> {
             self.replica.objects += objects.len();
             self.replica.names.extend(objects.iter().map(|object| object.name));
         }
-        self.answers.push_back(match self.right.clone() {
+        let appended = match &request {
+            ReplicaRequest::Append(record) => Some(record.number()),
+            _ => None,
+        };
+        let answer = match self.right.clone() {
             Ok(right) => self.replica.host.answer(request, right, self.unix_ms),
             Err(denial) => ReplicaResponse::Denied(denial),
-        });
+        };
+        self.answers.push_back((answer, appended));
         self.replica.check_keeping();
         // The housekeeping does not wait for the end of a conversation.
         if self.replica.keeping.is_some() && self.unix_ms % 2 == 1 {
@@ -184,10 +193,16 @@ impl ReplicaConversation for Session<'_> {
 
     fn receive(&mut self) -> Result<ReplicaResponse, ReplicaError> {
         self.pass()?;
-        let answer = self.answers.pop_front().expect("a job waits only for what it has requested");
-        if let (ReplicaResponse::Records(page), Ok(Right::Write { .. })) = (&answer, &self.right) {
-            self.replica.records_sent +=
-                page.iter().filter(|one| one.record.header.grants.is_empty()).count();
+        let (answer, appended) =
+            self.answers.pop_front().expect("a job waits only for what it has requested");
+        match (&answer, &self.right) {
+            (ReplicaResponse::Records(page), Ok(Right::Write { .. })) => {
+                self.replica.records_sent +=
+                    page.iter().filter(|one| one.record.header.grants.is_empty()).count();
+                self.replica.delivered.extend(page.iter().map(|one| one.record.number()));
+            }
+            (ReplicaResponse::Summary(_), _) => self.replica.delivered.extend(appended),
+            _ => {}
         }
         Ok(answer)
     }
