@@ -1,5 +1,7 @@
 //! A set of paths that stays small, because people select and add whole directories.
 
+use std::ops::Bound;
+
 use serde::{Deserialize, Serialize};
 
 use crate::index::Index;
@@ -132,10 +134,24 @@ impl PathRanges {
 
     /// Lets each range begin at a file of this index, so that searches pass no deleted ones.
     pub fn retain_files(&mut self, index: &Index) {
+        self.begin_at(|range| index.files_between(range).next().map(|one| one.path()));
+    }
+
+    /// The same, but paths with local changes stay. A revert brings their files back, and is no
+    /// change that would add them again.
+    pub fn retain_published(&mut self, index: &Index) {
+        self.begin_at(|(start, end)| {
+            let file = index.files_between((start, end)).next().map(|one| one.path());
+            let bounds = (Bound::Included(start), Bound::Excluded(end));
+            let changed = index.local_changes().range::<str, _>(bounds).next();
+            file.into_iter().chain(changed.map(|path| path.to_string())).min()
+        });
+    }
+
+    /// Moves the start of each range, or drops it.
+    fn begin_at(&mut self, first: impl Fn((&str, &str)) -> Option<String>) {
         self.0.retain_mut(|range| {
-            let first =
-                index.files_between((&range.start, &range.end)).next().map(|one| one.path());
-            first.map(|path| range.start = path.into()).is_some()
+            first((&range.start, &range.end)).map(|path| range.start = path.into()).is_some()
         });
     }
 

@@ -35,7 +35,7 @@ impl ExposureMemo {
         for (id, lacking) in &mut self.lacking {
             if sources.iter().any(|source| source.device() == *id) {
                 if lacking.is_full() {
-                    lacking.retain_files(index);
+                    lacking.retain_published(index);
                 }
                 lacking.remove(path, index);
             } else if new.has_content() {
@@ -72,7 +72,7 @@ impl ExposureMemo {
         for path in unconfirmed.into_iter().flatten() {
             new.insert(path, old.since_ms_of(path).unwrap_or(unix_ms), index);
         }
-        new.retain_files(index);
+        new.retain_published(index);
         std::mem::replace(old, new) != *old
     }
 
@@ -101,7 +101,7 @@ impl ExposureMemo {
     /// Prepares for saving.
     pub(super) fn tidy(&mut self, witnesses: &[NodeId], index: &Index, times: (u64, u64)) {
         for lacking in self.lacking.values_mut() {
-            lacking.retain_files(index);
+            lacking.retain_published(index);
             lacking.fit(index);
         }
         self.exposed_ms = self.since_ms(&self.only_here(witnesses, index), times);
