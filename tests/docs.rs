@@ -38,6 +38,8 @@ const EVENTUAL: [&str; 12] = [
 ];
 /// The ports in the manual and in the five profiles, which are replaced by free ones.
 const PORTS: [&str; 7] = ["2222", "8085", "8090", "8095", "8100", "8105", "9001"];
+/// Where the manual's disk is mounted.
+const DISK: &str = "/media/usb";
 /// What the test's server on "port 22" sends.
 const BANNER: &str = "SSH-2.0-manual";
 /// Stands in for the ssh client: connects in the way that its options say, and succeeds if it reads the banner.
@@ -212,13 +214,20 @@ struct Reader {
     ports: BTreeMap<&'static str, u16>,
     /// The tickets and invitations that were printed.
     clipboard: Vec<String>,
+    /// Stands in for [`DISK`].
+    disk: TempDir,
 }
 
 impl Reader {
     fn new() -> Reader {
         let mut ports = BTreeMap::from(PORTS.map(|port| (port, free_port())));
         ports.insert("22", start_ssh_server());
-        Reader { machines: BTreeMap::new(), ports, clipboard: Vec::new() }
+        Reader {
+            machines: BTreeMap::new(),
+            ports,
+            clipboard: Vec::new(),
+            disk: TempDir::new().unwrap(),
+        }
     }
 
     /// A reader with the README's network: laptop, desk and nas, which sync the folder `notes`.
@@ -266,6 +275,12 @@ impl Reader {
         if step.is_daemon {
             command += " >>daemons.log 2>&1 &";
         }
+        // The new computer has a copy of the disk, so that the laptop goes on, and asks for its code.
+        if step.machine == "new" && step.command.contains(DISK) {
+            let (disk, code) = (self.fill_in(DISK), self.fill_in("kithreplica1…"));
+            let on_copy = command.replace(&disk, "~/usb");
+            command = format!("[ -d ~/usb ] || cp -a {disk} ~/usb; {on_copy} <<< {code}");
+        }
         let ssh_port = self.ports["22"];
         let entry = self.machines.entry(step.machine.clone());
         let machine = entry.or_insert_with(|| Machine::new(&step.machine, ssh_port));
@@ -283,18 +298,23 @@ impl Reader {
             std::thread::sleep(Duration::from_millis(50));
         }
         println!("{:6.2} s  {}$ {}", begun.elapsed().as_secs_f64(), step.machine, step.command);
-        let tickets =
-            seen.into_iter().filter(|line| line.starts_with("kith") && !line.contains(' '));
+        let lines = seen.iter().map(|line| line.trim().to_owned());
+        let tickets = lines.filter(|line| line.starts_with("kith") && !line.contains(' '));
         self.clipboard.extend(tickets);
     }
 
-    /// Replaces a placeholder for a ticket, or a port.
+    /// Replaces a placeholder for a ticket, the disk, or a port.
     fn fill_in(&self, word: &str) -> String {
         if let Some(prefix) = word.strip_suffix('…') {
             let pasted = self.clipboard.iter().rfind(|ticket| ticket.starts_with(prefix));
             return pasted.unwrap_or_else(|| panic!("nothing has printed {word}")).clone();
         }
-        self.with_free_ports(word)
+        match word.strip_prefix(DISK) {
+            Some(rest) => format!("{}{rest}", self.disk.path().display()),
+            // No day passes here. A test of disks in `folders` has a clock for that.
+            None if word == "yesterday" => "now".into(),
+            None => self.with_free_ports(word),
+        }
     }
 
     /// Replaces each number that is one of the manual's ports.
@@ -497,7 +517,8 @@ fn the_pages_on_backups_uninstalling_and_devices_work() {
 fn the_reference_names_every_file_in_the_state_directory() {
     let mut reader = Reader::after_readme();
     reader.type_in(
-        "laptop$ kith open --grant desk\nlaptop$ kith members recovery-code\nlaptop$ kith stop",
+        "laptop$ kith open --grant desk\nlaptop$ kith members recovery-code\n\
+         laptop$ kith backup ~/notes /media/usb/kith\nlaptop$ kith stop",
     );
     let laptop = reader.machines.get_mut("laptop").unwrap();
     let (_, files) = laptop.run("ls -A ~/.local/share/kith/home");

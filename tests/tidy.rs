@@ -317,6 +317,8 @@ fn what_has_a_better_way_is_not_used() {
         ("src/os/linux/fs/watch.rs", "thread::sleep("),
         // It delays only its own folder, by 30 ms for each file that an unknown program has open.
         ("src/store/folders/applier/in_use.rs", "thread::sleep("),
+        // It waits for another daemon's lock, on a thread that serves only that disk.
+        ("src/store/replicas/disks/attached.rs", "thread::sleep("),
         // The lock is taken before any actor runs.
         ("src/store/state_dir.rs", "thread::sleep("),
         // File operations block anyway, and this wait is at most half a second.

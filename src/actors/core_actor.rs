@@ -74,7 +74,7 @@ pub struct CoreActor<D: Driver> {
     #[deref_mut]
     driver: D,
     clock: Clock,
-    cadence: Cadence,
+    pub cadence: Cadence,
     /// The length of the pauses that the core knows of.
     known_pauses: Duration,
     tally: Arc<LinkCounters>,

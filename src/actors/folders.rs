@@ -4,6 +4,8 @@
 mod browsing;
 mod commands;
 mod disk;
+mod disk_backups;
+mod disk_commands;
 pub(super) mod events;
 mod flushing;
 mod hosting;
@@ -133,6 +135,7 @@ pub struct FoldersDriver {
     recent_objects: Arc<RecentObjects>,
     throttle: Arc<Throttle>,
     hosting: hosting::Hosting,
+    disk_backups: disk_backups::DiskBackups,
 }
 
 impl FoldersDriver {
@@ -170,6 +173,7 @@ impl FoldersDriver {
             recent_objects: Arc::default(),
             throttle,
             hosting: hosting::Hosting::default(),
+            disk_backups: disk_backups::DiskBackups::default(),
         }
     }
 }
@@ -266,6 +270,7 @@ impl Driver for FoldersDriver {
         actor.follow_graph(ctx);
         actor.load_offers(ctx);
         actor.tend_hosted(ctx);
+        actor.tell_disks(ctx);
         for folder in actor.store.folders() {
             actor.open(folder.key.id(), ctx);
         }
@@ -291,8 +296,13 @@ impl Driver for FoldersDriver {
         if let Event::Access(access) = &event {
             actor.hosting.access.send_replace(access.clone());
         }
-        let may_concern_heirs = matches!(event, Event::LinkUp { .. } | Event::Access(_));
+        let is_access = matches!(event, Event::Access(_));
+        let may_concern_heirs = is_access || matches!(event, Event::LinkUp { .. });
         actor.handle_event(event, ctx);
+        if is_access {
+            actor.disk_backups.has_access = true;
+            actor.watch_disks(ctx);
+        }
         if may_concern_heirs {
             actor.tell_heirs();
         }
@@ -332,6 +342,7 @@ impl Driver for FoldersDriver {
             }
             Effect::ReplicaJob(job) => actor.plan_replica_job(*job, ctx),
             Effect::CancelReplicaJob(number) => drop(actor.replica_jobs.remove(&number)),
+            Effect::LookForDisks => actor.plan_disk_watch(ctx),
             Effect::SaveShares(book) => actor.save_offers(book, ctx),
             Effect::Shared { job, result } => actor.shared(job, result),
             Effect::Scan { folder, scan, scope, paced, reads_attributes } => {

@@ -202,8 +202,7 @@ impl Mesh {
             labels: outputs.labels.clone(),
         };
         let save_every = settings.network.controller.peer_file_dump_interval;
-        let driver =
-            RegistryDriver::new(ports, card, config.alarms, save_every, shared.cadence.clone());
+        let driver = RegistryDriver::new(ports, card, config.alarms, save_every, &shared.cadence);
         registry_ctx.run(PeerRegistry::new(core, driver, &shared, lifeline(Child::Registry)));
         Mesh { registry, heartbeat, topology, members, cores, shared, crypto, outputs }
     }

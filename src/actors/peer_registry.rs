@@ -102,7 +102,6 @@ pub struct RegistryDriver {
     quick_looks: u32,
     /// The length of all pauses at the last look at the interfaces.
     paused: Duration,
-    cadence: Cadence,
     /// New links to peers that refused this node before. Each is logged once it has lasted [`LASTS`].
     unmentioned: BTreeMap<NodeId, ConnId>,
     notices: Notices,
@@ -116,7 +115,7 @@ impl RegistryDriver {
         card: Record,
         alarms: Alarms,
         save_every: Duration,
-        cadence: Cadence,
+        cadence: &Cadence,
     ) -> RegistryDriver {
         RegistryDriver {
             ports,
@@ -135,7 +134,6 @@ impl RegistryDriver {
             interfaces: None,
             quick_looks: 0,
             paused: cadence.paused(),
-            cadence,
             unmentioned: BTreeMap::new(),
             notices: Notices::default(),
             alarms,

@@ -76,7 +76,8 @@ requests! {
         AddFolder, LeaveFolder, PlanSharing, ChangeSharing, FolderOffersWanted, AcceptFolder,
         RestoreFile, ConflictWanted, ResolveConflict, FoldersWanted, LeftoversWanted, FlushFolders,
         ControlFolder, VersionsWanted, FolderLogWanted, ListFolder, FindPath, ReadPart, FreePath,
-        SelectPaths, ExplainPath, ControlReplica, HostedWanted, ChangeHosting;
+        SelectPaths, ExplainPath, ControlReplica, HostedWanted, ChangeHosting, PlanDisk, BeginDisk,
+        RenewDiskCode, PurgeDisk, EndDisk;
     supervisor, "supervisor":
         ConfigWanted, PendingRestartWanted, Reload, SettingsWanted, ChangeSetting, ChangeTags,
         RefreshRouterPort, Shutdown;

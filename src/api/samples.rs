@@ -530,6 +530,7 @@ fn replica_summary() -> ReplicaSummary {
 /// Makes carol an encrypted replica of [`folder`].
 pub fn add_replica(shown: &mut ShownFolder) {
     let replica = Some(ReplicaStatus {
+        disk: None,
         name: "carol".into(),
         summary: Some(replica_summary()),
         verified_ms: Some(1_800_000_000_000),

@@ -40,6 +40,7 @@ pub mod inode;
 pub mod lease;
 pub mod lock;
 mod meta;
+pub mod mounts;
 pub mod name;
 pub mod ownership;
 mod path;

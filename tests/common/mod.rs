@@ -82,6 +82,21 @@ pub fn program_within(within: &[String], home: &Path) -> Command {
     isolated(&NODE, within, home)
 }
 
+/// The notifications on the desktop of a home directory.
+pub fn desktop(home: &Path) -> std::sync::mpsc::Receiver<Vec<u8>> {
+    use kith_os::testing::bus;
+    std::fs::create_dir_all(home.join("run")).expect("made");
+    let listener = std::os::unix::net::UnixListener::bind(home.join("run/bus")).expect("bound");
+    let (sender, shown) = std::sync::mpsc::channel();
+    std::thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            let sender = sender.clone();
+            std::thread::spawn(move || bus::serve(&stream, bus::Service::Capable("body"), &sender));
+        }
+    });
+    shown
+}
+
 /// Any build of the program, isolated from this machine's settings.
 pub fn isolated(program: &Path, within: &[String], home: &Path) -> Command {
     let mut words = within.iter().map(OsStr::new).chain([program.as_os_str()]);

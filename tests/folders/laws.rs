@@ -50,6 +50,20 @@ fn system_a_user_recovers_each_confirmed_state_as_it_was() {
     }
 }
 
+#[test]
+#[ignore = "system: needs root and rsync"]
+#[cfg(target_os = "linux")]
+fn system_each_confirmed_state_outlasts_what_happens_to_ext4_disks() {
+    check(|rng| backups::run_on_disks(rng, crate::folders::mounts::Disk::external));
+}
+
+#[test]
+#[ignore = "system: needs root and rsync"]
+#[cfg(target_os = "linux")]
+fn system_each_confirmed_state_outlasts_what_happens_to_exfat_disks() {
+    check(|rng| backups::run_on_disks(rng, crate::folders::mounts::Disk::stick));
+}
+
 fn check(law: fn(SeededRng)) {
     let seeds = std::env::var("KITH_LAW_SEEDS").unwrap_or_else(|_| "1-3".into());
     let (first, last) = seeds.split_once('-').unwrap_or((&seeds, &seeds));

@@ -368,6 +368,8 @@ pub type Files = BTreeMap<String, String>;
 pub fn files_in(dir: &Path) -> Files {
     let describe = |path: &Path| match fs::read_link(path) {
         Ok(target) => Some(format!("-> {}", target.display())),
+        // Reading a pipe would block.
+        Err(_) if !path.is_file() => None,
         Err(_) => fs::read(path).ok().map(|bytes| summary(&bytes)),
     };
     let named = |(name, path): (String, PathBuf)| Some((name, describe(&path)?));

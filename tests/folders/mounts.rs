@@ -1,11 +1,12 @@
 //! File systems for tests. Each constructor reports a skipped test and returns `None` if it cannot mount.
 
 use std::fs::{self, File};
+use std::io::Write;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::common::{skipped, wait_until};
+use crate::common::{signal, skipped, wait_until};
 
 /// A mounted file system. Dropping it unmounts it.
 pub struct Disk {
@@ -58,6 +59,11 @@ impl Disk {
         Disk::formatted(path, &["mkfs.ext4", "-q", "-I", "256", "-O", "^has_journal"], "mount", 16)
     }
 
+    /// An external disk with ext4.
+    pub fn external(path: &Path) -> Option<Disk> {
+        Disk::formatted(path, &["mkfs.ext4", "-q", "-m", "0"], "mount", 64)
+    }
+
     /// A disk whose timestamps are whole seconds.
     pub fn coarse(path: &Path) -> Option<Disk> {
         Disk::formatted(path, &["mkfs.ext4", "-q", "-I", "128"], "mount", 64)
@@ -96,6 +102,13 @@ impl Disk {
         self.try_plug_in().expect("mounted");
     }
 
+    /// Mounts an unplugged disk somewhere else.
+    pub fn plug_in_at(&mut self, path: &Path) {
+        fs::create_dir_all(path).expect("made");
+        self.path = path.to_owned();
+        self.plug_in();
+    }
+
     /// Replaces the first occurrence of some bytes on the device of an unplugged disk.
     pub fn rot(&self, good: &[u8], bad: &[u8]) {
         let device = self.device.as_ref().expect("it is formatted");
@@ -114,6 +127,28 @@ impl Disk {
     /// Unmounts the disk even if it is in use.
     pub fn pull_out(&self) {
         run("umount", &["--lazy", text(&self.path)]).expect("it is mounted");
+    }
+
+    /// Cuts the power of a formatted disk: what its file system has not written is lost.
+    pub fn cut_power(&self) {
+        let device = self.device.as_ref().expect("it is formatted");
+        if self.command[0] == "mount" {
+            run("xfs_io", &["-x", "-c", "shutdown", text(&self.path)]).expect("shut down");
+        } else {
+            let driver = run("fuser", &[device]).expect("its driver has the device open");
+            driver.split_whitespace().for_each(|pid| signal(pid, "KILL"));
+        }
+        self.unplug();
+    }
+
+    /// Takes all free space until the returned file is deleted.
+    pub fn fill(&self) -> PathBuf {
+        let path = self.path.join("filler");
+        let mut file = File::create(&path).expect("made");
+        for block in [1 << 20, 4 << 10] {
+            while file.write_all(&vec![1; block]).and_then(|()| file.sync_data()).is_ok() {}
+        }
+        path
     }
 
     /// Lets every write to the disk hang until the result is dropped.

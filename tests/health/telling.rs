@@ -4,7 +4,6 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
-use std::os::unix::net::UnixListener;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 
@@ -27,16 +26,7 @@ fn pair() -> (Device, Device) {
 
 /// The notifications on a device's desktop.
 fn desktop(device: &Device) -> Receiver<Vec<u8>> {
-    fs::create_dir_all(device.path("run")).unwrap();
-    let listener = UnixListener::bind(device.path("run/bus")).unwrap();
-    let (sender, shown) = channel();
-    thread::spawn(move || {
-        for stream in listener.incoming().flatten() {
-            let sender = sender.clone();
-            thread::spawn(move || bus::serve(&stream, bus::Service::Capable("body"), &sender));
-        }
-    });
-    shown
+    crate::common::desktop(device.home.path())
 }
 
 #[test]

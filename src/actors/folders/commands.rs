@@ -79,12 +79,14 @@ impl Folders {
             };
         self.replies.insert(job, Box::new(reply));
         // What the user has just done comes before the command.
-        self.take_notices(ctx);
-        let event = Event::Command { folder, job, command };
-        match self.opening.get_mut(&folder) {
-            Some(waiting) => waiting.push(event),
-            None => self.handle_event(event, ctx),
-        }
+        self.with_disks_found(folder, ctx, move |actor, ctx| {
+            actor.take_notices(ctx);
+            let event = Event::Command { folder, job, command };
+            match actor.opening.get_mut(&folder) {
+                Some(waiting) => waiting.push(event),
+                None => actor.handle_event(event, ctx),
+            }
+        });
     }
 
     pub(super) fn answer(&mut self, job: u64, answer: Result<Answer, FolderRefusal>) {
@@ -340,14 +342,18 @@ impl Handler<VersionsWanted> for Folders {
 
     fn handle(
         &mut self,
-        VersionsWanted { path }: VersionsWanted,
+        VersionsWanted { path, search }: VersionsWanted,
         ctx: &mut Context<Self>,
     ) -> Self::Result {
         self.with_folder(&path, ctx, |actor, folder, path, caller, ctx| {
             let result = |answer: Answer| {
                 if let Answer::Versions(versions) = answer { Some(versions) } else { None }
             };
-            actor.command(folder.key.id(), Command::Versions(path), caller, result, ctx);
+            let command = match search {
+                Some(search) => Command::Find(path, search),
+                None => Command::Versions(path),
+            };
+            actor.command(folder.key.id(), command, caller, result, ctx);
         })
     }
 }

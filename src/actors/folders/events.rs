@@ -135,6 +135,7 @@ impl Folders {
         row.usable_bytes = self.store.usable_bytes(&id);
         row.private = self.store.private_paths(&id);
         row.stalled = self.events.disks.get(&id).into_iter().flatten().any(StallWatch::is_stalled);
+        self.add_disk_activity(&mut row);
         row
     }
 
@@ -161,6 +162,7 @@ impl Folders {
         let rows = self.core.rows(now);
         let mut old = std::mem::take(&mut self.events.trackers);
         let known = std::mem::take(&mut self.events.problems);
+        let mut checked = Vec::new();
         for stored in self.store.folders() {
             let id = stored.key.id();
             self.watch_disk(id, ctx);
@@ -186,8 +188,9 @@ impl Folders {
                 self.plan_check(ctx);
             }
             self.events.trackers.insert(id, tracker);
+            checked.push(row);
         }
-        if self.events.problems != known {
+        if self.disk_backups.follow(&checked) || self.events.problems != known {
             self.ports.alarms.recheck();
         }
         let Events { trackers, special, disks, .. } = &mut self.events;

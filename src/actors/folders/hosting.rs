@@ -137,7 +137,8 @@ impl Folders {
             let directory = row.hosted.directory()?;
             Some((kind, format!("encrypted replica {name} in {}: {why}", directory.display())))
         });
-        let unreadable = store.unreadable().map(|why| (Kind::ReplicaStorage, why.to_owned()));
+        let unreadable = [store.unreadable(), store.disks().unreadable()].into_iter().flatten();
+        let unreadable = unreadable.map(|why| (Kind::ReplicaStorage, why.to_owned()));
         self.ports.alarms.set(Topic::Replicas, failures.chain(unreadable));
     }
 }

@@ -22,7 +22,7 @@ impl Folders {
         if self.store.options(&id).backup.is_detached {
             return Some("its directory is read-only, so it can only be backed up".into());
         }
-        let mut others = self.store.overlapping(&folder.root(), &id).into_iter();
+        let mut others = self.store.overlapping(&folder.root(), Some(id)).into_iter();
         let (_, other) = others.find(|(other, _)| !self.core.is_only_backed_up(other))?;
         Some(format!(
             "it contains or lies in the synced folder {}, so it can only be backed up",

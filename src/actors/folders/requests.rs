@@ -24,6 +24,7 @@ use super::super::messages::{
 };
 use super::Folders;
 use super::commands::Caller;
+use super::disk_backups::log_failure;
 
 pub(super) fn refused(why: impl std::fmt::Display) -> Refused {
     Refused { why: why.to_string() }
@@ -152,9 +153,15 @@ impl Handler<LeaveFolder> for Folders {
             actor.save(id, &mut batch, ctx);
             actor.abandon_disk_tasks(id, batch.tasks, "the folder was left", ctx);
             let hosted = actor.ports.hosted.clone();
-            let call =
-                move |store: &FolderStore| store.remove(&id).map(|()| hosted.copies().remove(&id));
+            let call = move |store: &FolderStore| {
+                store.remove(&id).map(|()| {
+                    hosted.copies().remove(&id);
+                    // An entry that stays has no effect while the folder is not here.
+                    log_failure(hosted.disks().remove(&id));
+                })
+            };
             actor.ports.writer.lane(id.0).run(ctx, call, move |actor, removed, ctx| {
+                actor.tell_disks(ctx);
                 if removed.is_err() {
                     actor.open(id, ctx);
                 }

@@ -90,6 +90,7 @@ impl Folders {
                 Ok(opened) => {
                     actor.unreadable.remove(&folder);
                     actor.handle_event(Event::Open(Box::new(opened)), ctx);
+                    actor.plan_disk_watch(ctx);
                 }
                 Err(error) => {
                     if actor.unreadable.insert(folder, error.to_string()).is_none() {

@@ -6,6 +6,7 @@
 use std::path::PathBuf;
 
 use actix::Message;
+use kith_folders::browsing::search::Search;
 use kith_folders::filter::{Ignoring, Selection};
 use kith_folders::problem::FolderProblem;
 use kith_folders::restore::{RestoreOptions, RestoreReport, Versions};
@@ -113,6 +114,8 @@ pub struct RestoreFile {
 pub struct VersionsWanted {
     /// The path, absolute.
     pub path: PathBuf,
+    /// List only the files that this finds, each with at most one earlier version.
+    pub search: Option<Search>,
 }
 
 /// To the Folders actor: list the latest changes, newest first.

@@ -1,12 +1,16 @@
 //! Messages about encrypted replicas, all to the Folders actor.
 
+use std::path::PathBuf;
+
 use actix::Message;
 use kith_folders::FolderId;
 use kith_folders::replica::inheritance::InheritedReplica;
 use kith_folders::replica::status::{ReplicaCommand, VerifyReport};
 use kith_mesh::{ConnId, NodeId};
 use kith_net::replica::Duplex;
-use kith_store::replicas::{HostChange, HostedRow};
+use kith_store::replicas::{
+    DiskOutcome, DiskPlan, DiskRequest, HostChange, HostedRow, RecoveryCode,
+};
 
 use super::Refused;
 
@@ -77,3 +81,42 @@ pub struct ChangeHosting {
     pub folder: FolderId,
     pub change: HostChange,
 }
+
+/// Check a backup to a disk of a directory that is no folder yet.
+#[derive(Debug, Message)]
+#[rtype(result = "Result<DiskPlan, Refused>")]
+pub struct PlanDisk {
+    /// The directory, absolute.
+    pub dir: PathBuf,
+    pub request: DiskRequest,
+}
+
+/// Back a folder up to a disk, go on with its backup there, or change the policy of that.
+#[derive(Debug, Message)]
+#[rtype(result = "Result<DiskOutcome, Refused>")]
+pub struct BeginDisk {
+    /// The folder's name or path.
+    pub folder: String,
+    pub request: DiskRequest,
+}
+
+/// Give a disk a new recovery code.
+#[derive(Debug, Message)]
+#[rtype(result = "Result<RecoveryCode, Refused>")]
+pub struct RenewDiskCode(pub NodeId);
+
+/// Delete the versions of a period from a disk. The answer is their size.
+#[derive(Debug, Message)]
+#[rtype(result = "Result<u64, Refused>")]
+pub struct PurgeDisk {
+    /// The folder's name or path.
+    pub folder: String,
+    pub disk: NodeId,
+    pub since_ms: u64,
+    pub dry_run: bool,
+}
+
+/// End a backup on a disk. Its directory stays.
+#[derive(Debug, Message)]
+#[rtype(result = "Result<(), Refused>")]
+pub struct EndDisk(pub NodeId);

@@ -207,7 +207,7 @@ async fn merged(
         Ok(texts) => texts.clone(),
         Err(why) => return Ok(Err((*why).into())),
     };
-    let message = VersionsWanted { path: conflict.path.clone() };
+    let message = VersionsWanted { path: conflict.path.clone(), search: None };
     let versions = context.ask_patiently(message).await?;
     Ok(match versions {
         Ok(versions) => merge_with(context, conflict, texts, &versions, keep).await,

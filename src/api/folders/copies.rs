@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use actix_web::web;
 use kith_actors::messages::FlushFolders;
+use kith_folders::FolderRow;
 use kith_folders::copies::Completeness;
 use kith_mesh::view::View;
 use serde::{Deserialize, Serialize};
@@ -62,14 +63,14 @@ pub enum CopyState {
 }
 
 impl FolderCopy {
-    pub(super) fn of(copy: Completeness, now_ms: u64, view: &View) -> FolderCopy {
+    pub(super) fn of(copy: Completeness, row: &FolderRow, view: &View) -> FolderCopy {
         let (state, as_of_ms) = match copy {
             Completeness::Complete { as_of_ms } => (CopyState::Complete, Some(as_of_ms)),
             Completeness::Lacks(_) => (CopyState::Incomplete, None),
             Completeness::Unknown(_) => (CopyState::Unknown, None),
         };
-        let why = copy.reason().map(|reason| reason.describe(&|id| view.name(&id)));
-        FolderCopy { state, as_of_ms: as_of_ms.filter(|ms| (1..now_ms).contains(ms)), why }
+        let why = copy.reason().map(|reason| reason.describe(&|id| row.name_of(&id, view)));
+        FolderCopy { state, as_of_ms: as_of_ms.filter(|ms| (1..row.now_ms).contains(ms)), why }
     }
 }
 

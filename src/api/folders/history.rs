@@ -1,11 +1,13 @@
 //! Routes for the history of synced folders: versions, restore, and the change log.
 
 use std::cmp::Reverse;
+use std::sync::Arc;
 
 use actix_web::web;
 use kith_actors::messages::{
-    FolderLogWanted, FoldersWanted, LogScope, Refused, RestoreFile, VersionsWanted,
+    FolderLogWanted, FoldersWanted, LogScope, Refused, RestoreFile, ShownFolder, VersionsWanted,
 };
+use kith_folders::browsing::search::Search;
 use kith_folders::entry::Kind;
 use kith_folders::restore::{FileVersion, RestoreOptions, Select};
 use kith_folders::status::Action;
@@ -17,12 +19,12 @@ use serde::{Deserialize, Serialize};
 
 use super::FolderMember;
 use super::content::{content_id, media_type};
-use super::list::labelled;
 use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::common::local_path::{absolute, expand_home};
 use crate::operation::operations;
+use crate::shapes::HexId;
 
 /// How far in the future a time may be, in milliseconds. The daemon's clock and the wall clock differ a little.
 pub const CLOCK_SLACK_MS: u64 = 2000;
@@ -47,7 +49,7 @@ operations! {
 }
 
 /// Body of `POST folders/restore`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskRestore {
@@ -229,6 +231,7 @@ async fn restore_file(
     };
     let message = RestoreFile { path: absolute(&body.path)?, options };
     let what = format!("cannot restore {}", body.path);
+    let labels = Labels::of(&context).await?;
     let report = context.ask_patiently(message).await?;
     let report = report.map_err(|why| Failure::refused(&what, why))?;
     // Clients that restore a single file take the status 200 to mean that it is back.
@@ -238,7 +241,6 @@ async fn restore_file(
     ) {
         return Err(Failure::refused(&what, Refused { why: format!("{path}: {why}") }));
     }
-    let view = context.view();
     let failures = |all: Vec<_>| all.into_iter().map(|(path, why)| RestoreFailure { path, why });
     let has_changed_only_attributes =
         report.restored == 0 && report.attributes.changed > 0 && body.to.is_none();
@@ -246,7 +248,7 @@ async fn restore_file(
         replaced_ms: report.files.iter().filter_map(|file| file.replaced_ms).max().unwrap_or(0),
         restored: report.restored,
         bytes: report.bytes,
-        files: report.files.into_iter().map(|file| path_version(file, &view)).collect(),
+        files: report.files.into_iter().map(|file| path_version(file, &labels)).collect(),
         deleted: report.deleted,
         deleted_paths: report.deleted_paths,
         edited: report.edited,
@@ -261,8 +263,8 @@ async fn restore_file(
         attribute_lacks: failures(report.attributes.lacks).collect(),
         undo_ms: ((report.replaced > 0 || has_changed_only_attributes) && !body.dry_run)
             .then_some(report.undo_ms),
-        unasked: members(&report.unasked, &view),
-        undated: members(&report.undated, &view),
+        unasked: labels.all(report.unasked),
+        undated: labels.all(report.undated),
     })
 }
 
@@ -300,21 +302,28 @@ fn selection(ask: &AskRestore) -> Result<Select, Failure> {
 struct VersionsQuery {
     /// The absolute path of a file or directory in a folder. It need not exist.
     path: String,
+    /// List only the files whose names have these words, present or deleted, each with at most one
+    /// earlier version. A word with `*` must match a whole name.
+    search: Option<String>,
 }
 
 async fn folder_versions(
     context: web::Data<ApiContext>,
     query: web::Query<VersionsQuery>,
 ) -> Answer<FolderVersions> {
-    let message = VersionsWanted { path: absolute(&query.path)? };
+    let search = query.search.as_deref().map(Search::new);
+    if search.as_ref().is_some_and(Search::is_empty) {
+        return Err(Failure::usage("the search is empty", "give a part of a name"));
+    }
+    let message = VersionsWanted { path: absolute(&query.path)?, search };
     let what = format!("cannot list the versions of {}", query.path);
+    let labels = Labels::of(&context).await?;
     let found = context.ask_patiently(message).await?;
     let found = found.map_err(|why| Failure::refused(&what, why))?;
-    let view = context.view();
     answer(FolderVersions {
-        versions: found.versions.into_iter().map(|version| path_version(version, &view)).collect(),
+        versions: found.versions.into_iter().map(|one| path_version(one, &labels)).collect(),
         more: found.more,
-        unasked: members(&found.unasked, &view),
+        unasked: labels.all(found.unasked),
     })
 }
 
@@ -373,14 +382,29 @@ async fn changes_in(
     Ok(changes.collect())
 }
 
-fn members(ids: &[NodeId], view: &View) -> Vec<FolderMember> {
-    ids.iter().map(|id| labelled(*id, view)).collect()
+/// Names the holders of versions. Only a folder knows its disks.
+struct Labels(Vec<ShownFolder>, Arc<View>);
+
+impl Labels {
+    async fn of(context: &ApiContext) -> Result<Labels, Failure> {
+        Ok(Labels(context.ask(FoldersWanted).await?, context.view()))
+    }
+
+    fn all(&self, ids: impl IntoIterator<Item = NodeId>) -> Vec<FolderMember> {
+        let Labels(folders, view) = self;
+        let label = |id: NodeId| {
+            let folder =
+                folders.iter().find(|one| one.row.members.iter().any(|member| member.id == id));
+            folder.map_or_else(|| view.name(&id), |folder| folder.row.name_of(&id, view))
+        };
+        ids.into_iter().map(|id| FolderMember { id: HexId(id), label: label(id) }).collect()
+    }
 }
 
-fn path_version(version: FileVersion, view: &View) -> PathVersion {
+fn path_version(version: FileVersion, labels: &Labels) -> PathVersion {
     PathVersion {
         id: format!("{:016x}", version.id()),
-        holders: version.holders.iter().map(|holder| labelled(holder.device(), view)).collect(),
+        holders: labels.all(version.holders.iter().map(|holder| holder.device())),
         content: version.kind.content().map(content_id),
         media_type: version.kind.content().and(media_type(&version.path)).map(str::to_owned),
         path: version.path,

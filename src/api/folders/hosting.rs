@@ -182,6 +182,10 @@ pub(super) fn setting(
     keep_s: Option<u32>,
     max_bytes: Option<u64>,
 ) -> Result<HostChange, Failure> {
+    check_policy(keep_s, max_bytes).map(|()| HostChange::Set { directory, keep_s, max_bytes })
+}
+
+pub(super) fn check_policy(keep_s: Option<u32>, max_bytes: Option<u64>) -> Result<(), Failure> {
     if keep_s == Some(0) {
         return Err(Failure::usage(
             "history must be kept for at least a second",
@@ -194,7 +198,7 @@ pub(super) fn setting(
             "use a size such as 200GiB, or 0 for none",
         ));
     }
-    Ok(HostChange::Set { directory, keep_s, max_bytes })
+    Ok(())
 }
 
 pub(super) async fn change(

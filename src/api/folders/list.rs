@@ -16,6 +16,7 @@ use super::git::{diverged, stranded};
 use super::hosting::hosted;
 use super::notices::{doubts, notices, silences, unanswered};
 use super::offers::offers;
+use super::replicas::ReplicaDetails;
 use super::roster::OfferState;
 use super::shapes::{
     ChangesAfterRemoval, Folder, FolderAccess, FolderMember, FolderSafety, FolderStop, Folders,
@@ -67,10 +68,13 @@ pub(crate) fn described(shown: ShownFolder, view: &View) -> Folder {
     let open_offers = open_offers(&shown, view);
     let row = shown.row;
     let activity = row.activity();
-    let received = FolderCopy::of(row.received(), row.now_ms, view);
+    let received = FolderCopy::of(row.received(), &row, view);
     let members = row.members.iter().map(|member| progress(member, &row, view)).collect();
     let safety = FolderSafety::of(&row);
     let doubts = [doubts(&row, view), silences(&row, shown.is_on_replica, view)].concat();
+    let with =
+        row.with.iter().map(|id| FolderMember { id: HexId(*id), label: row.name_of(id, view) });
+    let with = with.collect();
     let waiting: Vec<String> = row.troubles.iter().map(with_reason).collect();
     let mut folder = Folder {
         name: shown.name,
@@ -81,7 +85,7 @@ pub(crate) fn described(shown: ShownFolder, view: &View) -> Folder {
         bytes: row.totals.bytes,
         wanted: row.wanted as u64,
         conflicts: row.totals.conflicts,
-        with: row.with.iter().map(|id| labelled(*id, view)).collect(),
+        with,
         changed_ms: shown.changed_ms,
         problem: row
             .stopped
@@ -160,10 +164,9 @@ fn progress(member: &MemberStatus, row: &FolderRow, view: &View) -> MemberProgre
         Presence::Offline if is_halted && is_online => Presence::Connecting,
         presence => presence,
     };
-    let FolderMember { id, label } = labelled(member.id, view);
     MemberProgress {
-        id,
-        label,
+        id: HexId(member.id),
+        label: row.name_of(&member.id, view),
         presence,
         writer: member.writer,
         last_contact_ms: member.last_contact_ms,
@@ -172,8 +175,8 @@ fn progress(member: &MemberStatus, row: &FolderRow, view: &View) -> MemberProgre
         differing: member.differing,
         partial: member.partial,
         legacy: false,
-        replica: member.replica.as_ref().map(Into::into),
-        copy: FolderCopy::of(row.copy_on(member), row.now_ms, view),
+        replica: ReplicaDetails::of(member, row),
+        copy: FolderCopy::of(row.copy_on(member), row, view),
         has_local_files: row.is_confirmed_by(member),
         copied_to: copies.map(|id| HexId(id.unwrap_or(view.me))).collect(),
     }
@@ -191,8 +194,11 @@ impl From<&StopReason> for FolderStop {
 
 impl FolderSafety {
     fn of(row: &FolderRow) -> FolderSafety {
-        let Safety { only_here, only_here_since_ms, only_here_paths, backups, .. } =
+        let Safety { only_here, only_here_since_ms, only_here_paths, mut backups, .. } =
             row.safety.clone();
+        for undo in row.members.iter().filter(|member| !member.is_second_copy()) {
+            backups.retain(|backup| backup.replica != undo.id);
+        }
         FolderSafety {
             copies: row.copies(),
             only_here,

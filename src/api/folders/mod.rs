@@ -6,6 +6,7 @@ pub(super) mod content;
 pub(super) mod control;
 pub(super) mod copies;
 pub(super) mod discarding;
+pub(super) mod disks;
 pub(super) mod explanation;
 pub(super) mod files;
 pub(super) mod freeing;
@@ -35,6 +36,7 @@ pub use conflicts::{AskResolve, ConflictSides, Keep, Resolved};
 pub use control::{AskAboutFolder, AskFolderOptions, AskMoveFolder, AskRescan, FolderResult};
 pub use copies::{CopyState, FolderCopy, FoldersFlushed};
 pub use discarding::{AskRevert, Reverted};
+pub use disks::{AskDiskBackup, AskPurgeDisks, DiskBackup, DiskBackupOutcome, DiskDetails};
 pub use explanation::{PathExplanation, PathStanding};
 pub use files::{FolderEntry, FolderFiles};
 pub use freeing::{AskFree, Freed, KeptFile, SingleCopy};
@@ -47,6 +49,7 @@ pub use hosting::{
 };
 pub use kith_folders::copies::FolderActivity;
 pub use kith_folders::replica::status::VerifyReport;
+pub use kith_folders::restore::FolderRefusal;
 pub use kith_folders::sharing::directory_name;
 pub use kith_folders::status::{
     Action, HeldDirectory, HistoryUsage, HoldReason, Polling, Presence,

@@ -19,6 +19,7 @@ use kith_text::{ITEMS_NAMED, first_few, in_shell, quantity};
 use serde::{Deserialize, Serialize};
 
 use super::copies::CopyState;
+use super::disks::DiskDetails;
 use super::shapes::{Folder, FolderAccess, FolderStop, MemberProgress};
 
 /// What a notice is about.
@@ -201,6 +202,9 @@ impl Folder {
             FolderActivity::UpToDate => "up to date",
             FolderActivity::Alone if self.restriction == Some(FolderAccess::Excluded) => "unshared",
             FolderActivity::Alone if self.members.is_empty() => Folder::NOT_SHARED,
+            FolderActivity::Alone if self.members.iter().all(|one| one.disk().is_some()) => {
+                "disk away"
+            }
             FolderActivity::Alone => Folder::NOT_CONNECTED,
         }
     }
@@ -305,7 +309,8 @@ pub(super) fn doubts(row: &FolderRow, view: &View) -> Vec<FolderNotice> {
             .is_unreadable
             .then_some(Reason::Unreadable(Some(member.id))),
     });
-    let texts = own.chain(others).chain(unread).map(|reason| reason.describe(&|id| view.name(&id)));
+    let texts =
+        own.chain(others).chain(unread).map(|reason| reason.describe(&|id| row.name_of(&id, view)));
     texts.map(|text| FolderNotice::info(NoticeKind::Incomplete, text, Vec::new())).collect()
 }
 
@@ -379,10 +384,49 @@ fn remedies(folder: &Folder, problem: &FolderProblem) -> (NoticeKind, Vec<Folder
         }
         FolderProblem::Stalled => (NoticeKind::Stalled, Vec::new()),
         FolderProblem::Uncopyable(_) => (NoticeKind::Uncopyable, Vec::new()),
-        FolderProblem::Replica(_, trouble) => {
-            (NoticeKind::Replica, replica_remedies(folder, trouble))
+        FolderProblem::Replica(name, trouble) => {
+            let disk =
+                folder.replicas().find(|one| one.label == *name).and_then(MemberProgress::disk);
+            let fixes = disk.and_then(|disk| disk_remedies(folder, disk, trouble));
+            (NoticeKind::Replica, fixes.unwrap_or_else(|| replica_remedies(folder, trouble)))
         }
     }
+}
+
+/// None if they are those of any replica.
+fn disk_remedies(
+    folder: &Folder,
+    disk: &DiskDetails,
+    trouble: &ReplicaTrouble,
+) -> Option<Vec<FolderFix>> {
+    let ReplicaTrouble::Failing(error) = trouble else { return None };
+    let root = root(folder);
+    let backup = format!("{KITH} backup {root} {}", in_shell(&disk.path));
+    let command = |effect, command| fix(FixAction::Command, effect, command);
+    Some(match error {
+        ReplicaError::Denied(Denial::Full) => vec![
+            command("raise its quota if its disk has room", format!("{backup} --max SIZE")),
+            command("keep fewer old versions", format!("{backup} --keep DURATION")),
+            command(
+                "delete unwanted recent versions",
+                format!("{KITH} folder purge {root} --since TIME"),
+            )
+            .destructive(),
+        ],
+        ReplicaError::Denied(Denial::Disk(_)) => {
+            vec![command("begin again if it was deleted", backup)]
+        }
+        ReplicaError::ExposedCode => {
+            vec![command("make one", format!("{KITH} folder rekey {root}"))]
+        }
+        ReplicaError::Locked => vec![command("enter its recovery code", backup)],
+        // A computer in another network may have gone on with it.
+        ReplicaError::Undecryptable => {
+            [vec![command("enter its recovery code", backup)], replica_remedies(folder, trouble)]
+                .concat()
+        }
+        _ => return None,
+    })
 }
 
 fn replica_remedies(folder: &Folder, trouble: &ReplicaTrouble) -> Vec<FolderFix> {

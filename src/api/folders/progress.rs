@@ -189,7 +189,7 @@ fn unconfirmed(folder: &Folder) -> Option<String> {
 
 /// Other members write to a replica while this node is away, so what it has confirmed earlier is not enough.
 fn unreached(member: &MemberProgress) -> Option<String> {
-    (member.replica.is_some() && member.presence != Presence::Online)
+    (member.replica.is_some() && member.disk().is_none() && member.presence != Presence::Online)
         .then(|| format!("{} is not connected, and may have newer changes", member.label))
 }
 

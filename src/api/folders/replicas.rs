@@ -5,13 +5,17 @@ use std::time::Duration;
 use actix_web::web;
 use data_encoding::HEXLOWER;
 use futures_util::future::try_join_all;
-use kith_actors::messages::{ControlReplica, Refused};
+use kith_actors::messages::{ControlReplica, Refused, RenewDiskCode};
+use kith_folders::FolderRow;
 use kith_folders::replica::code::RecoveryCode;
+use kith_folders::replica::disk::AWAY;
 use kith_folders::replica::protocol::ReplicaError;
 use kith_folders::replica::status::{ReplicaCommand, ReplicaStatus, ReplicaTrouble, VerifyReport};
+use kith_folders::status::MemberStatus;
 use kith_text::program::KITH;
 use serde::{Deserialize, Serialize};
 
+use super::disks::{DiskDetails, holders_named};
 use super::list::current;
 use super::lookup::find;
 use super::sharing::renew_code;
@@ -21,7 +25,6 @@ use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::common::local_path::expand_home;
 use crate::operation::operations;
-use crate::peers::commands::named;
 use crate::shapes::HexId;
 
 /// How often, and at which interval, a folder is asked whether it has learned of a new code.
@@ -51,6 +54,9 @@ pub struct ReplicaDetails {
     pub code_id: String,
     /// Whether a device that has lost access knows that code. `rekey` on an admin makes a new one.
     pub needs_code: bool,
+    /// Present if it is a directory of this node, usually on a disk that comes and goes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk: Option<DiskDetails>,
 }
 
 /// Body of `POST folders/replicas`.
@@ -60,7 +66,7 @@ pub struct ReplicaDetails {
 pub struct AskReplicas {
     /// The folder's name or path.
     pub folder: String,
-    /// One replica, by name or id; all by default.
+    /// One replica, by name or id; by default all but the disks that are away.
     #[serde(default)]
     pub on: Option<String>,
     /// What to do.
@@ -128,8 +134,8 @@ async fn control_replicas(
         find(&all, &expand_home(&body.folder)?).map_err(|error| error.failure(what.clone()))?;
     let mut replicas = Vec::from_iter(folder.replicas());
     if let Some(who) = &body.on {
-        let id = named(&context, who).await?;
-        replicas.retain(|replica| replica.id.0 == id);
+        let ids = holders_named(&context, std::slice::from_ref(folder), who).await?;
+        replicas.retain(|replica| ids.contains(&replica.id.0));
     }
     if replicas.is_empty() {
         let why = body.on.as_ref().map_or("it has no encrypted replica".into(), |who| {
@@ -152,18 +158,33 @@ async fn control_replicas(
         ReplicaAction::KeepRemoved => ReplicaCommand::Vouch { accept: true },
         ReplicaAction::DiscardRemoved => ReplicaCommand::Vouch { accept: false },
     };
-    let results = replicas.iter().map(async |replica| {
-        let mut control = Control::new(&context, folder, replica);
-        match control.run(command, body.action).await {
-            // No failure may lose a code that was made.
-            Err(_) if control.result.recovery_code.is_some() => {
-                control.result.error = Some("the daemon is stopping or busy".into())
-            }
-            done => control.result.error = done?.err().map(|refused| refused.why),
+    let results = replicas.iter().map(|one| control(&context, folder, one, command, body.action));
+    let mut replicas = try_join_all(results).await?;
+    // Only the attempt tells whether a disk has just been plugged in.
+    let is_away = |one: &ReplicaResult| one.error.as_deref() == Some(AWAY);
+    if !replicas.iter().all(is_away) {
+        replicas.retain(|one| !is_away(one));
+    }
+    answer(ReplicaResults { name: folder.name.clone(), replicas })
+}
+
+/// Acts on one replica.
+pub(super) async fn control(
+    context: &ApiContext,
+    folder: &Folder,
+    replica: &MemberProgress,
+    command: ReplicaCommand,
+    action: ReplicaAction,
+) -> Result<ReplicaResult, Failure> {
+    let mut control = Control::new(context, folder, replica);
+    match control.run(command, action).await {
+        // No failure may lose a code that was made.
+        Err(_) if control.result.recovery_code.is_some() => {
+            control.result.error = Some("the daemon is stopping or busy".into())
         }
-        Ok::<_, Failure>(control.result)
-    });
-    answer(ReplicaResults { name: folder.name.clone(), replicas: try_join_all(results).await? })
+        done => control.result.error = done?.err().map(|refused| refused.why),
+    }
+    Ok(control.result)
 }
 
 struct Control<'a> {
@@ -189,7 +210,8 @@ impl<'a> Control<'a> {
         command: ReplicaCommand,
         action: ReplicaAction,
     ) -> Result<Result<(), Refused>, Failure> {
-        let needs_code = self.details().await?.is_some_and(|details| details.needs_code);
+        let details = self.details().await?;
+        let needs_code = details.as_ref().is_some_and(|details| details.needs_code);
         if action != ReplicaAction::NewCode && !(action == ReplicaAction::Rekey && needs_code) {
             let done = self.send(command).await?;
             // A replica that was locked shows only now that it needs a code.
@@ -200,7 +222,11 @@ impl<'a> Control<'a> {
                 return Ok(done);
             }
         }
-        let code = match renew_code(self.context, self.folder, self.result.id.0).await? {
+        let renewed = match details.and_then(|details| details.disk) {
+            Some(_) => self.context.ask_patiently(RenewDiskCode(self.result.id.0)).await?.map(Some),
+            None => renew_code(self.context, self.folder, self.result.id.0).await?,
+        };
+        let code = match renewed {
             Ok(code) => code,
             Err(Refused { why }) => {
                 return Ok(Err(Refused { why: format!("cannot make a new recovery code: {why}") }));
@@ -236,10 +262,11 @@ fn code_id(key: &[u8; 32]) -> String {
     HEXLOWER.encode(&key[..8])
 }
 
-impl From<&ReplicaStatus> for ReplicaDetails {
-    fn from(
-        ReplicaStatus { summary, verified_ms, troubles, recovery, needs_code, .. }: &ReplicaStatus,
-    ) -> ReplicaDetails {
+impl ReplicaDetails {
+    /// None unless the member is a replica.
+    pub(super) fn of(member: &MemberStatus, row: &FolderRow) -> Option<ReplicaDetails> {
+        let ReplicaStatus { summary, verified_ms, troubles, recovery, needs_code, .. } =
+            member.replica.as_ref()?;
         let mut obstacles = troubles.iter().filter(|trouble| {
             matches!(
                 trouble,
@@ -248,7 +275,7 @@ impl From<&ReplicaStatus> for ReplicaDetails {
                     | ReplicaTrouble::Unvouched(..)
             )
         });
-        ReplicaDetails {
+        Some(ReplicaDetails {
             bytes: summary.map(|summary| summary.bytes),
             max_bytes: summary.and_then(|summary| summary.max_bytes),
             keep_s: summary.map(|summary| summary.keep_s),
@@ -256,6 +283,7 @@ impl From<&ReplicaStatus> for ReplicaDetails {
             obstacle: obstacles.next().map(ToString::to_string),
             code_id: code_id(recovery),
             needs_code: *needs_code,
-        }
+            disk: DiskDetails::of(member, row),
+        })
     }
 }

@@ -5,6 +5,7 @@ use kith_folders::status::{Action, HeldDirectory, HistoryUsage, Polling, Presenc
 use serde::{Deserialize, Serialize};
 
 use super::copies::FolderCopy;
+use super::disks::DiskDetails;
 use super::hosting::HostedReplica;
 use super::notices::FolderNotice;
 use super::offers::FolderOffer;
@@ -239,6 +240,11 @@ pub struct MemberProgress {
 }
 
 impl MemberProgress {
+    /// Present if it is a backup on a disk.
+    pub fn disk(&self) -> Option<&DiskDetails> {
+        self.replica.as_ref()?.disk.as_ref()
+    }
+
     /// What it may do.
     pub fn access(&self) -> FolderAccess {
         if self.replica.is_some() { FolderAccess::Encrypted } else { FolderAccess::of(self.writer) }

@@ -1,7 +1,9 @@
 //! Routes to share a folder with nodes, and to take that back.
 
 use actix_web::web;
-use kith_actors::messages::{ChangeMembers, ChangeSharing, PlanSharing, Refused, SharingPlan};
+use kith_actors::messages::{
+    ChangeMembers, ChangeSharing, EndDisk, PlanSharing, Refused, SharingPlan,
+};
 use kith_folders::FolderKey;
 use kith_folders::frame::MEMBERS_MAX;
 use kith_folders::replica::code::RecoveryCode;
@@ -14,7 +16,9 @@ use kith_store::random_secret;
 use kith_text::program::{KITH, PROGRAM};
 use serde::{Deserialize, Serialize};
 
-use super::list::labelled;
+use super::disks::disk_named;
+use super::list::{current, labelled};
+use super::{MemberProgress, find};
 use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
@@ -63,7 +67,7 @@ pub struct AskShareFolder {
 pub struct AskUnshareFolder {
     /// The folder's name or path.
     pub folder: String,
-    /// The nodes, by name or id.
+    /// The nodes and disks, by name or id.
     pub with: Vec<String>,
 }
 
@@ -107,6 +111,8 @@ pub enum ShareOutcome {
     Withdrawn,
     /// The member list excludes it from the folder.
     Excluded,
+    /// It is a disk, and gets no more changes. Its directory stays.
+    Ended,
 }
 
 async fn share_folder(
@@ -142,16 +148,30 @@ async fn unshare_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskUnshareFolder>,
 ) -> Answer<FolderShared> {
-    answer(
-        Request {
-            context: &context,
-            folder: &body.folder,
-            grant: FolderGrant::Nothing,
-            plain: false,
-        }
-        .run(&body.with)
-        .await?,
-    )
+    let request = Request {
+        context: &context,
+        folder: &body.folder,
+        grant: FolderGrant::Nothing,
+        plain: false,
+    };
+    let all = current(&context).await?;
+    let Ok(folder) = find(&all, &expand_home(&body.folder)?) else {
+        return answer(request.run(&body.with).await?);
+    };
+    let mut nodes = body.with.clone();
+    let mut disks = Vec::new();
+    nodes.retain(|who| disk_named(folder, who).map(|disk| disks.push(disk)).is_none());
+    let mut done = match nodes.is_empty() && !disks.is_empty() {
+        true => FolderShared { name: folder.name.clone(), nodes: Vec::new() },
+        false => request.run(&nodes).await?,
+    };
+    for MemberProgress { id, label, .. } in disks {
+        let ended = context.ask_patiently(EndDisk(id.0)).await?;
+        ended.map_err(|why| request.refusal(Some(label), why))?;
+        let (label, outcome) = (label.clone(), ShareOutcome::Ended);
+        done.nodes.push(SharedWith { id: *id, label, outcome, warning: None, recovery_code: None });
+    }
+    answer(done)
 }
 
 /// Gives a replica a new recovery code.

@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::control::act;
-use super::list::{described, shown};
+use super::disks::holders_named;
+use super::list::{current, described, shown};
 use super::progress::{Obstacle, check_running, only_here, pending, stay_only_here, warnings};
 use super::{Folder, FolderMember, find};
 use crate::common::answers::{Answer, answer};
@@ -20,7 +21,6 @@ use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
 use crate::common::local_path::expand_home;
 use crate::operation::operations;
-use crate::peers::commands::named;
 use crate::shapes::HexId;
 
 const TIMEOUT_MS: u64 = 5 * 60 * 1000;
@@ -96,12 +96,16 @@ async fn wait_for_folders(
         return Err(Failure::usage("timeout_ms is more than a week", "use a shorter timeout"));
     }
     let deadline = Instant::now() + Duration::from_millis(timeout_ms);
+    let mut folders = if body.members.is_empty() { Vec::new() } else { current(&context).await? };
+    if let Some(Ok(only)) =
+        body.folder.as_deref().map(expand_home).transpose()?.map(|text| find(&folders, &text))
+    {
+        folders = vec![only.clone()];
+    }
     let mut members = Vec::new();
     for who in &body.members {
-        members.push(FolderMember {
-            id: HexId(named(&context, who).await?),
-            label: context.name_of(who),
-        });
+        let ids = holders_named(&context, &folders, who).await?.into_iter();
+        members.extend(ids.map(|id| FolderMember { id: HexId(id), label: context.name_of(who) }));
     }
     let mut wait = Wait {
         folder: body.folder.as_deref(),

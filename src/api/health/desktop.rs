@@ -1,4 +1,4 @@
-//! Shows problems on the desktop.
+//! Shows problems and news on the desktop.
 
 use std::io;
 
@@ -22,4 +22,10 @@ pub(super) async fn show(problems: &[Problem]) -> io::Result<()> {
     let is_critical = problems.iter().any(|one| one.severity == Severity::Critical);
     let urgency = if is_critical { Urgency::Critical } else { Urgency::Normal };
     tokio::task::spawn_blocking(move || Desktop::find()?.show(&title, &text, urgency)).await?
+}
+
+/// Shows a notification about something that is no problem.
+pub(super) async fn show_news(title: &'static str, text: String) -> io::Result<()> {
+    tokio::task::spawn_blocking(move || Desktop::find()?.show(title, &text, Urgency::Normal))
+        .await?
 }

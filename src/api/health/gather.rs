@@ -1,6 +1,6 @@
 //! Asks the actors what is wrong.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,8 +13,8 @@ use kith_actors::messages::{
 use kith_actors::services::Request;
 use kith_folders::FolderId;
 use kith_health::{
-    Facts, Finding, FolderFacts, Kind, ListedProblem, Observation, ReportKey, ReportKeys,
-    discount_copies, undelivered,
+    Facts, Finding, FolderFacts, Kind, ListedProblem, Observation, ReportKey, ReportKeys, Visit,
+    discount_copies, finished_visits, undelivered,
 };
 use kith_mail::rows::LetterState;
 use kith_mesh::access::FolderRole;
@@ -46,6 +46,8 @@ pub(crate) struct Assessment {
     pub(super) keys: ReportKeys,
     pub(super) seen: Observation,
     pub(super) list: Vec<ListedProblem>,
+    /// The disks that were plugged in, and with which all folders are done.
+    pub(super) finished_disks: BTreeSet<Visit>,
 }
 
 impl Assessment {
@@ -111,7 +113,9 @@ pub(super) async fn gather(context: &ApiContext) -> Result<Assessment, Failure> 
     };
     let seen = Observation::new(&known, own.chain(messages).collect());
     let list = facts.health.ledger().list(&seen);
-    Ok(Assessment { registry, folders: has_answered.then_some(folders), view, keys, seen, list })
+    let finished_disks = finished_visits(of_folders.iter().map(|folder| &folder.row));
+    let folders = has_answered.then_some(folders);
+    Ok(Assessment { registry, folders, view, keys, seen, list, finished_disks })
 }
 
 /// The answer of an actor, if it comes soon.

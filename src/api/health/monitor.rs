@@ -13,11 +13,14 @@ use kith_actors::services::Request;
 use kith_base::text::variant_name;
 use kith_base::wire::bounded::Text;
 use kith_folders::FolderId;
-use kith_health::{HealthReport, ProblemChange, Publisher, ReportAudience, Reported, Version};
+use kith_health::{
+    HealthReport, ProblemChange, Publisher, ReportAudience, Reported, Version, Visit,
+};
 use kith_mesh::topology;
 use kith_net::cadence::{self, Cadence};
 use kith_os::clock::sleep;
 use kith_os::space::Space;
+use kith_text::escape;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -49,6 +52,8 @@ struct Monitor {
     save_fails: bool,
     /// Number of folders when the free space was measured.
     folders: Option<usize>,
+    /// The last visit at each destination of which the user was told.
+    visits: BTreeMap<PathBuf, Visit>,
 }
 
 /// Runs the monitor on a thread of its own, which no disk can block, until the future is dropped.
@@ -74,6 +79,7 @@ async fn run(context: web::Data<ApiContext>, cadence: Cadence) {
         desktop_failed: None,
         save_fails: false,
         folders: None,
+        visits: BTreeMap::new(),
     };
     loop {
         let began = tokio::time::Instant::now();
@@ -128,6 +134,24 @@ impl Monitor {
         self.save().await;
         if self.notify(&assessment).await {
             self.save().await;
+        }
+        for visit in assessment.finished_disks {
+            self.announce(visit).await;
+        }
+    }
+
+    /// Says once that a disk can be unplugged.
+    async fn announce(&mut self, visit: Visit) {
+        if self.visits.insert(visit.path.clone(), visit.clone()).as_ref() == Some(&visit) {
+            return;
+        }
+        let path = escape(&visit.path.display().to_string());
+        let text = format!("the backup in {path} is up to date; its disk can be unplugged");
+        log::info!("{text}");
+        if self.context.facts.health.settings.borrow().notify
+            && let Err(error) = desktop::show_news("kith: backup finished", text).await
+        {
+            log::debug!("that is not shown on a desktop: {error}");
         }
     }
 

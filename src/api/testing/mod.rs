@@ -374,6 +374,21 @@ answers!(ChangeSharing, |fake, m| format!("{:?}", m.0), fake.result(()));
 answers!(FolderOffersWanted, |_fake, _m| "folder offers".into(), vec![samples::folder_offer()]);
 answers!(AcceptFolder, |fake, m| format!("accept {:?}", m.to), fake.result("/srv/photos".into()));
 answers!(ChangeHosting, |fake, m| format!("host {:?}", m.change), fake.result(7));
+answers!(
+    PlanDisk,
+    |fake, m| format!("plan disk {}", m.dir.display()),
+    fake.result(kith_store::replicas::DiskPlan::New)
+);
+answers!(
+    BeginDisk,
+    |fake, m| format!("disk {} {}", m.folder, m.request.destination.display()),
+    fake.result(kith_store::replicas::DiskOutcome::Added(samples::id(9)))
+);
+answers!(RenewDiskCode, |fake, m| format!("renew {}", m.0.short()), {
+    fake.result(kith_store::replicas::RecoveryCode::new(&samples::folder_ticket().key, [7; 32]))
+});
+answers!(PurgeDisk, |fake, m| format!("purge disk since {}", m.since_ms), fake.result(7));
+answers!(EndDisk, |fake, m| format!("end {}", m.0.short()), fake.result(()));
 answers!(ControlReplica, |fake, m| format!("replica {:?}", m.command), {
     let report = VerifyReport { files: 3, repaired: 1, ..VerifyReport::default() };
     fake.result(matches!(m.command, ReplicaCommand::Verify { .. }).then_some(report))

@@ -262,6 +262,8 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/folders/replicas", json!({"folder": "notes", "action": "verify"})),
         ("/api/v1/folders/hosted/set", json!({"id": "05".repeat(16), "keep_s": 60})),
         ("/api/v1/folders/hosted/purge", json!({"id": "05".repeat(16), "since_ms": 1})),
+        ("/api/v1/folders/disks", json!({"folder": "notes", "to": "/media/usb/kith"})),
+        ("/api/v1/folders/disks/purge", json!({"folder": "notes", "since_ms": 1})),
         ("/api/v1/folders/hosted/leave", json!({"id": "05".repeat(16)})),
         ("/api/v1/save", json!({"path": "/srv/notes/todo.txt"})),
         ("/api/v1/uploads", json!({"name": "film.mkv", "bytes": 1})),

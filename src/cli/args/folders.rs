@@ -30,6 +30,9 @@ pub enum FolderVerb {
         /// Print this version, as numbered by folder versions
         #[arg(long, value_name = "N")]
         version: Option<u32>,
+        /// Print it as it was at this time: "2h ago", yesterday, "2026-12-24 14:30", RFC 3339, or @UNIXSECONDS
+        #[arg(long, value_name = "TIME", conflicts_with = "version")]
+        at: Option<String>,
     },
     /// Start syncing an existing directory
     Add {
@@ -99,6 +102,16 @@ pub enum FolderVerb {
     Leave {
         /// The folder's name or directory
         folder: String,
+    },
+    /// Search for present and deleted files by name, in the histories and backups too
+    Find {
+        /// Parts of the name, or a pattern such as '*.odt'
+        text: String,
+        /// Search only this folder or directory [default: all folders]
+        path: Option<PathBuf>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
     },
     /// List the versions of a file, or of the files below a directory
     Versions {

@@ -28,7 +28,7 @@ const ALL: [Group; 10] = [
 const FOLDER: [Group; 7] = [
     ("Sync", "add share accept list wait why leave"),
     ("Keep only a part here", "ls cat include free exclude"),
-    ("Conflicts and history", "conflicts resolve log versions restore purge"),
+    ("Conflicts and history", "conflicts resolve log find versions restore purge"),
     ("Access", "members unshare decline ticket join"),
     ("Held changes and alerts", "confirm revert dismiss"),
     ("Encrypted replicas", "verify rekey recover rejoin"),

@@ -24,7 +24,7 @@ pub struct ReplicaArgs {
     /// The folder.
     #[command(flatten)]
     pub one: OneFolder,
-    /// Only this encrypted replica [default: all]
+    /// Only this device or disk [default: all]
     #[arg(long, value_name = "WHO")]
     pub on: Option<String>,
 }
@@ -61,7 +61,7 @@ pub enum RemovedChanges {
 /// The arguments of `folder recover`.
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecoverArgs {
-    /// The replica's directory or a copy of it, the name of its device, or its HOST:PORT
+    /// The backup's directory or a copy of it, the name of its device, or its HOST:PORT
     pub source: PathBuf,
     /// A new or empty directory for the files, or that of an unfinished recovery
     #[arg(required_unless_present_any = ["list", "changes", "dry_run"])]
@@ -81,7 +81,7 @@ pub struct RecoverArgs {
     /// Only list when files have changed
     #[arg(long, conflicts_with_all = ["dir", "dry_run", "list", "at", "change"])]
     pub changes: bool,
-    /// Of several recovery codes, use only those that were printed for this folder
+    /// Recover this folder, if the disk or the recovery codes have several
     #[arg(long, value_name = "NAME")]
     pub folder: Option<String>,
     /// Only check the recovery code, and count the files
@@ -111,6 +111,9 @@ pub struct RejoinArgs {
 fn keep(text: &str) -> Result<u32, String> {
     if text.trim().parse::<f64>().is_ok() {
         return Err("add a unit, as in 90d".into());
+    }
+    if text.split(|c: char| !c.is_alphabetic()).any(|unit| unit.eq_ignore_ascii_case("m")) {
+        return Err("m is ambiguous; write mo for months, or min for minutes".into());
     }
     let seconds = amount::seconds(text).map_err(|error| error.to_string())?;
     u32::try_from(seconds as u64).map_err(|_| "that is more than 136 years".into())

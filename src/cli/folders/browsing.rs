@@ -3,7 +3,7 @@
 use std::io::{self, Read, Write};
 use std::path::Path;
 
-use kith_api::folders::FolderListing;
+use kith_api::folders::{AskRestore, FolderListing};
 use kith_api::op;
 use kith_api::operation::Request;
 use kith_base::text::variant_name;
@@ -11,6 +11,7 @@ use kith_os::shell::expand_home;
 use kith_text::program::KITH;
 use kith_text::{in_shell, size};
 
+use super::history::time_ms;
 use super::matching;
 use super::naming::{inside, path_or_name};
 use crate::cli::args::ListArgs;
@@ -105,9 +106,17 @@ fn print_listing(
     print(&table::listing(&listing, &local_zone(), style)).and(verdict)
 }
 
-pub fn cat(client: &Client, path: &Path, version: Option<u32>) -> Result<(), CliError> {
+pub fn cat(
+    client: &Client,
+    path: &Path,
+    version: Option<u32>,
+    at: Option<&str>,
+) -> Result<(), CliError> {
+    let at_ms = at.map(time_ms).transpose()?;
     let open = |path: &str| {
-        let content = version.map(|number| content_of(client, path, number)).transpose()?;
+        let numbered = version.map(|number| content_of(client, path, number));
+        let content =
+            numbered.or(at_ms.map(|at_ms| content_at(client, path, at_ms))).transpose()?;
         let request =
             op::folder_content().with("path", path).with_some("content", content.flatten());
         Ok((client.download(&request, None)?, request))
@@ -159,4 +168,34 @@ fn content_of(client: &Client, path: &str, number: u32) -> Result<Option<String>
         let why = format!("no reachable device has a version {number} of this file");
         CliError::new(Exit::Failed, format!("cannot read {path}"), why, &remedy)
     })
+}
+
+/// The id of the version that a file had at a time; none for the current one.
+fn content_at(client: &Client, path: &str, at_ms: u64) -> Result<Option<String>, CliError> {
+    let ask = AskRestore {
+        path: path.into(),
+        at_ms: Some(at_ms),
+        dry_run: true,
+        ..AskRestore::default()
+    };
+    let failure = |why: &str| {
+        let remedy = format!("{KITH} folder versions {} lists its versions", in_shell(path));
+        CliError::new(Exit::Failed, format!("cannot read {path}"), why.into(), &remedy)
+    };
+    let plan = client.call(&op::restore_file(&ask)).map_err(|error| match error.exit() {
+        Exit::Failed => failure(&error.words().1),
+        _ => error,
+    })?;
+    if plan.approximate > 0 || !plan.unasked.is_empty() || !plan.undated.is_empty() {
+        print_note(
+            "warning: no reachable history is certain about that time, so this may be an older version",
+        );
+    }
+    match (&plan.files[..], plan.unchanged) {
+        ([], 1) => Ok(None),
+        ([file], 0) if file.content.is_some() && Path::new(path).ends_with(&file.path) => {
+            Ok(file.content.clone())
+        }
+        _ => Err(failure("it was no file at that time")),
+    }
 }

@@ -16,7 +16,7 @@ use kith_text::size;
 use super::call_and_print;
 use super::membership::MARKER;
 use super::naming::{SANDBOXED, absolute, around, is_missing, name_or_path, whole};
-use super::replicas;
+use super::{disks, replicas};
 use crate::cli::args::{FolderOptions, OneFolder};
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
@@ -142,8 +142,7 @@ pub fn set(client: &Client, one: &OneFolder, options: FolderOptions) -> Result<(
     }
     let mut folder = around(client, &one.folder)?;
     if options.policy != Default::default() {
-        let why = "only an encrypted replica can change its own --keep and --max";
-        return Err(CliError::usage("cannot set this option", why, "run this on the replica"));
+        disks::set_policy(client, &folder, options)?;
     }
     if options != FolderOptions::default() {
         let ask = AskFolderOptions {

@@ -1,42 +1,37 @@
-//! `sync`, `backup` and `restore`, which only combine the commands of `folder`.
+//! `sync` and `restore`, which only combine the commands of `folder`.
 
 use std::path::Path;
-use std::thread;
 use std::time::Duration;
 
 use kith_api::folders::{
-    AskFolderWait, AskShareFolder, Folder, FolderAccess, FolderActivity, FolderOffer, Folders,
+    AskFolderWait, AskRevert, AskShareFolder, Folder, FolderAccess, FolderActivity, FolderOffer,
+    FolderRefusal, FolderStop, Folders, MemberProgress, Presence, WAIT_TIMEOUT_MS_MAX,
 };
 use kith_api::op;
 use kith_api::shapes::HexId;
-use kith_members::ListRole;
-use kith_store::unix_ms;
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::typed::folded;
 use kith_text::{device_argument, folder_argument, in_shell};
 
 use super::naming::{self, absolute};
 use super::sharing::{ACCEPT, outcomes};
-use super::{control, history, membership, preview, recover, sharing};
+use super::{control, history, membership, recover, sharing};
 use crate::cli::args::{
-    AcceptArgs, BackupArgs, Flags, FolderMode, FolderOptions, OneFolder, RecoverArgs,
-    ReplicaPolicy, RestoreArgs, RestoreOrRecoverArgs, ShowLive, SyncArgs,
+    AcceptArgs, Flags, FolderMode, FolderOptions, OneFolder, RecoverArgs, ReplicaPolicy,
+    RestoreArgs, RestoreOrRecoverArgs, ShowLive, SyncArgs,
 };
 use crate::cli::client::{Client, poll};
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
-use crate::cli::table::{self, sentence};
+use crate::cli::table::sentence;
 use crate::cli::terminal_style::{TerminalStyle, print};
 use crate::cli::{daemon, queries, reconnect};
 
 /// How long an offer that was just made may take to arrive.
 const OFFER_ARRIVES_IN: Duration = Duration::from_secs(3);
-/// How long `backup` waits for an upload, and for how many folders at a time.
-const UPLOAD_AWAITED_MS: u64 = 2_000;
-const WAITS_MAX: usize = 8;
 
 /// A name as it was typed, and the device that has it.
-type Device = (String, HexId);
+pub(super) type Device = (String, HexId);
 
 pub fn sync(flags: &Flags, args: &SyncArgs, style: TerminalStyle) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
@@ -213,7 +208,7 @@ fn check_mode(folder: &Folder, mode: FolderMode) -> Result<(), CliError> {
 }
 
 /// Checks all names before anything is changed.
-fn resolve(client: &Client, names: Vec<String>) -> Result<Vec<Device>, CliError> {
+pub(super) fn resolve(client: &Client, names: Vec<String>) -> Result<Vec<Device>, CliError> {
     let me = client.call(&op::status())?.id;
     let device = |name: String| match client.call(&op::why(&name))?.id {
         id if id == me => Err(CliError::usage(
@@ -228,7 +223,11 @@ fn resolve(client: &Client, names: Vec<String>) -> Result<Vec<Device>, CliError>
 
 /// The folder at a directory. A folder's name counts only if nothing here has that name. A
 /// directory inside a synced folder is refused, unless it is wanted for a backup.
-fn existing(client: &Client, dir: &Path, is_backup: bool) -> Result<Option<Folder>, CliError> {
+pub(super) fn existing(
+    client: &Client,
+    dir: &Path,
+    is_backup: bool,
+) -> Result<Option<Folder>, CliError> {
     let text =
         if naming::is_missing(dir) { dir.to_string_lossy().into_owned() } else { absolute(dir)? };
     let is_synced = |folder: &Folder| folder.members.is_empty() || has_other_members(folder);
@@ -241,7 +240,7 @@ fn existing(client: &Client, dir: &Path, is_backup: bool) -> Result<Option<Folde
 }
 
 /// Whether a device other than an encrypted replica has the folder.
-fn has_other_members(folder: &Folder) -> bool {
+pub(super) fn has_other_members(folder: &Folder) -> bool {
     folder.members.len() > folder.replicas().count()
 }
 
@@ -250,14 +249,14 @@ fn add(client: &Client, dir: &Path, mode: FolderMode) -> Result<Folder, CliError
     added(client, dir)
 }
 
-fn added(client: &Client, dir: &Path) -> Result<Folder, CliError> {
+pub(super) fn added(client: &Client, dir: &Path) -> Result<Folder, CliError> {
     let folder = naming::whole(client, &absolute(dir)?)?;
     print(&format!("added {}\n", sentence(&folder.name)))?;
     Ok(folder)
 }
 
 /// Offers a folder. Unlike `folder share`, this never widens what a device was given before.
-fn share(
+pub(super) fn share(
     client: &Client,
     folder: &Folder,
     (who, id): &Device,
@@ -306,118 +305,6 @@ fn share(
     print(&outcomes(&done, access, accept))
 }
 
-pub fn backup(flags: &Flags, args: &BackupArgs, style: TerminalStyle) -> Result<(), CliError> {
-    let client = Client::to(daemon::find(flags)?);
-    let Some(dir) = &args.dir else {
-        return print(&table::backups(
-            &caught_up(&client, &naming::list(&client)?)?,
-            unix_ms(),
-            style,
-        ));
-    };
-    let devices = resolve(&client, args.devices.names())?;
-    let folder = existing(&client, dir, true)?;
-    if args.dry_run {
-        return preview::backup(flags, dir, folder.as_ref(), args.exclude_caches);
-    }
-    if let Some(folder) = folder.as_ref().filter(|one| args.exclude_caches && !one.exclude_caches) {
-        exclude_caches(&client, folder)?;
-    }
-    if devices.is_empty() {
-        let folder =
-            folder.filter(|folder| folder.replicas().next().is_some()).ok_or_else(|| {
-                let dir = in_shell(dir.display());
-                CliError::usage(
-                    &format!("{dir} has no backup"),
-                    "no device is named to store one",
-                    &format!("{KITH} backup {dir} WHO"),
-                )
-            })?;
-        let name = folder_argument(&folder.name, folder.key());
-        let mut folders = caught_up(&client, std::slice::from_ref(&folder))?.folders;
-        folders.retain(|one| one.key() == folder.key());
-        print(&table::backups(
-            &Folders { folders, offers: Vec::new(), replicas: Vec::new(), inherited: Vec::new() },
-            unix_ms(),
-            style,
-        ))?;
-        return print(&format!(
-            "changes are backed up as they happen; to wait for that: {KITH} folder wait {name}\n"
-        ));
-    }
-    let list = client.call(&op::list_members())?;
-    if let Some(me) =
-        list.members.iter().find(|one| one.id == list.me && one.role != ListRole::Admin)
-    {
-        let remedy = format!(
-            "sync the folder with an admin and back it up there, or run there: {PROGRAM} members promote {}",
-            in_shell(&me.name)
-        );
-        return Err(CliError::new(
-            Exit::Failed,
-            "nothing was changed",
-            "only an admin can begin a backup".into(),
-            &remedy,
-        ));
-    }
-    let folder = match folder {
-        Some(folder) => folder,
-        None => {
-            membership::create_for_backup(&client, dir, args.exclude_caches)?;
-            added(&client, dir)?
-        }
-    };
-    CliError::gravest(
-        devices
-            .iter()
-            .map(|device| share(&client, &folder, device, FolderAccess::Encrypted, false)),
-    )?;
-    print(&format!("{KITH} backup shows whether it is complete\n"))
-}
-
-fn exclude_caches(client: &Client, folder: &Folder) -> Result<(), CliError> {
-    if has_other_members(folder) {
-        let name = folder_argument(&folder.name, folder.key());
-        return Err(CliError::usage(
-            "nothing was changed",
-            &format!("{name} is synced, and its caches would not be any more"),
-            &format!("if that is meant: {KITH} folder set {name} --exclude-caches true"),
-        ));
-    }
-    let options = FolderOptions { exclude_caches: Some(true), ..FolderOptions::default() };
-    control::set(client, &OneFolder { folder: folder.key().to_owned(), json: false }, options)
-}
-
-/// The folders after the latest saves in some of them were read, and had a moment to be uploaded.
-fn caught_up(client: &Client, folders: &[Folder]) -> Result<Folders, CliError> {
-    let wait = |folder: &Folder| {
-        client.call(&op::wait_for_folders(&AskFolderWait {
-            folder: Some(folder.key().to_owned()),
-            members: folder.replicas().map(|one| one.id.0.to_string()).collect(),
-            timeout_ms: Some(UPLOAD_AWAITED_MS),
-            // The table says what a backup lacks.
-            allow_only_here: true,
-        }))
-    };
-    let backed_up = Vec::from_iter(folders.iter().filter(|one| one.replicas().next().is_some()));
-    for group in backed_up.chunks(WAITS_MAX) {
-        thread::scope(|scope| {
-            for folder in group {
-                scope.spawn(|| {
-                    if let Err(error) = wait(folder) {
-                        print_note(&format!(
-                            "warning: cannot check {} for new changes: {}",
-                            folder.name,
-                            error.in_short()
-                        ));
-                    }
-                });
-            }
-        });
-    }
-    client.call(&op::folders())
-}
-
 pub fn restore(flags: &Flags, args: &RestoreOrRecoverArgs) -> Result<(), CliError> {
     let wanted = &args.restore;
     let path = wanted.path.as_deref();
@@ -433,7 +320,17 @@ pub fn restore(flags: &Flags, args: &RestoreOrRecoverArgs) -> Result<(), CliErro
             );
         }
         let folder = path.and_then(|path| naming::folder_of(all, path));
-        if let Some(folder) = folder
+        // Without `--from`, a directory that is missing may only be on a disk that is not mounted.
+        let deleted = folder.filter(|one| {
+            one.stopped == Some(FolderStop::RootMissing)
+                && args.from.is_some()
+                && wanted.to.is_none()
+                && !wanted.dry_run
+                && one.members.iter().any(is_in_reach)
+        });
+        if let Some(folder) = deleted {
+            fetch_again(client, folder)?;
+        } else if let Some(folder) = folder
             .filter(|one| matches!(one.state, FolderActivity::Missing | FolderActivity::Paused))
             && let Some(notice) = folder.notices.iter().find(|notice| !notice.fixes.is_empty())
         {
@@ -450,8 +347,14 @@ pub fn restore(flags: &Flags, args: &RestoreOrRecoverArgs) -> Result<(), CliErro
             && wanted.version.is_none()
             && !wanted.removed
             && path.is_some_and(Path::is_dir);
-        let at = wanted.at.clone().or(is_copy.then(|| "now".into()));
-        return history::restore(client, &RestoreArgs { at, ..wanted.clone() });
+        let at = wanted.at.clone().or((is_copy || deleted.is_some()).then(|| "now".into()));
+        let restored = history::restore(client, &RestoreArgs { at, ..wanted.clone() });
+        return restored.map_err(|error| {
+            match folder.and_then(|one| missing_history(one, &error)) {
+                Some(remedy) => error.trying(remedy),
+                None => error,
+            }
+        });
     }
     if let Some(source) = args.from.clone() {
         let dir = wanted.to.clone().or(wanted.path.clone());
@@ -482,7 +385,7 @@ pub fn restore(flags: &Flags, args: &RestoreOrRecoverArgs) -> Result<(), CliErro
         return Err(CliError::usage(
             "nothing was restored",
             "no path is given",
-            &format!("{KITH} restore PATH; or, {}", recovery("WHO")),
+            &format!("{KITH} restore PATH; or, {}", recovery("SOURCE")),
         ));
     };
     let inherited =
@@ -490,7 +393,11 @@ pub fn restore(flags: &Flags, args: &RestoreOrRecoverArgs) -> Result<(), CliErro
     let remedy = match (offer_for(&all, path)?, inherited) {
         (Some(offer), _) => format!("{} offers it: {KITH} sync {dir}", offer.from.label),
         (None, Some(one)) => recovery(&device_argument(&one.replica.label, one.replica.id.0)),
-        (None, None) => recovery("WHO"),
+        (None, None) if path.exists() => {
+            let dir = if path.is_dir() { &dir } else { "DIR" };
+            format!("{}; or, {}", undo_advice(dir), recovery("SOURCE"))
+        }
+        (None, None) => recovery("SOURCE"),
     };
     Err(CliError::new(
         Exit::Failed,
@@ -498,4 +405,44 @@ pub fn restore(flags: &Flags, args: &RestoreOrRecoverArgs) -> Result<(), CliErro
         "it is in no folder of this device".into(),
         &remedy,
     ))
+}
+
+fn is_in_reach(member: &MemberProgress) -> bool {
+    member.disk().map_or(member.presence != Presence::Offline, |disk| disk.attached)
+}
+
+/// Makes the directory of a folder again, with its current files.
+fn fetch_again(client: &Client, folder: &Folder) -> Result<(), CliError> {
+    let key = folder.key().to_owned();
+    let revert = AskRevert { folder: key.clone(), dry_run: false, shown: None, shown_count: None };
+    client.call(&op::revert_folder(&revert))?;
+    print_note(&format!("fetching the files of {} again", folder.name));
+    let timeout_ms = Some(WAIT_TIMEOUT_MS_MAX);
+    let members = folder.members.iter().filter(|one| is_in_reach(one));
+    let members = members.map(|one| one.id.0.to_string()).collect();
+    let wait = AskFolderWait { folder: Some(key), members, timeout_ms, allow_only_here: true };
+    client.call(&op::wait_for_folders(&wait)).map(drop)
+}
+
+fn undo_advice(dir: &str) -> String {
+    format!(
+        "to keep old versions from now on, back it up, if need be to the same disk: {KITH} backup {dir} ~/kith-undo"
+    )
+}
+
+/// The remedy, if a restore has found no version because no history is at hand.
+fn missing_history(folder: &Folder, error: &CliError) -> Option<String> {
+    let lacks = [
+        FolderRefusal::NoVersion,
+        FolderRefusal::NoVersionInReach,
+        FolderRefusal::NothingAtThatTime,
+    ];
+    let is_lack = lacks.iter().any(|lack| error.words().1 == lack.to_string());
+    let away = folder.members.iter().find(|one| one.disk().is_some_and(|disk| !disk.attached));
+    match away {
+        Some(disk) if is_lack || error.words().2.is_empty() => {
+            Some(format!("plug in {}, which has the old versions", disk.label))
+        }
+        _ => (is_lack && folder.members.is_empty()).then(|| undo_advice(&in_shell(folder.key()))),
+    }
 }

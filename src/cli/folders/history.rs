@@ -1,22 +1,24 @@
-//! `folder versions`, `restore` and `log`.
+//! `folder find`, `versions`, `restore` and `log`.
 
 use std::path::Path;
 
 use jiff::Timestamp;
 use kith_api::folders::{AskRestore, quantity};
 use kith_api::op;
+use kith_api::shapes::Shaped;
 use kith_text::{escape, first_few};
 
 use super::call_and_print;
-use super::naming::{SANDBOXED, absolute, is_missing, name_or_path, path_or_name};
+use super::naming::{SANDBOXED, absolute, around, inside, is_missing, name_or_path, path_or_name};
 use super::print_answer;
 use super::time::parse_time;
 use crate::cli::args::RestoreArgs;
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
+use crate::cli::queries::pretty;
 use crate::cli::table;
-use crate::cli::terminal_style::TerminalStyle;
+use crate::cli::terminal_style::{TerminalStyle, print};
 use crate::cli::time_zone::local_zone;
 
 pub fn versions(
@@ -30,6 +32,39 @@ pub fn versions(
         call_and_print(client, &request, json, |all| table::versions(all, &local_zone(), style))?;
     }
     Ok(())
+}
+
+pub fn find(client: &Client, text: &str, path: Option<&Path>, json: bool) -> Result<(), CliError> {
+    let all = client.call(&op::folders())?;
+    let places = match path {
+        Some(path) => {
+            let place = inside(&all, path)?;
+            vec![(around(client, &place)?, place)]
+        }
+        None => all.folders.iter().map(|folder| (folder.clone(), folder.path.clone())).collect(),
+    };
+    let mut found = Vec::new();
+    // A folder that is paused must not hide what the others have.
+    let searched = CliError::gravest(places.into_iter().map(|(folder, place)| {
+        let request = op::folder_versions().with("path", place).with("search", text);
+        client.call(&request).map(|versions| found.push((folder, versions)))
+    }));
+    if json {
+        let folders = found.iter().map(|(folder, versions)| {
+            let mut json = serde_json::json!(versions);
+            json["name"] = folder.name.clone().into();
+            json["path"] = folder.path.clone().into();
+            json
+        });
+        let folders = serde_json::json!({ "folders": Vec::from_iter(folders) });
+        return print(&pretty(&serde_json::json!(Shaped::new(folders)))).and(searched);
+    }
+    print(&table::found(&found, &local_zone()))?;
+    if found.iter().all(|(_, all)| all.versions.is_empty()) {
+        let what = format!("no file with the name {text} was found");
+        return searched.and(Err(CliError::new(Exit::Failed, what, String::new(), "")));
+    }
+    searched
 }
 
 pub fn log(
@@ -145,7 +180,7 @@ fn restore_path(
     Ok(true)
 }
 
-fn time_ms(text: &str) -> Result<u64, CliError> {
+pub fn time_ms(text: &str) -> Result<u64, CliError> {
     parse_time(text, Timestamp::now(), &local_zone()).map_err(|error| {
         let remedy = "write it like \"2h ago\", yesterday, \"2026-12-24 14:30\" or @1798122600";
         CliError::usage(&format!("invalid time: {text}"), &error.to_string(), remedy)

@@ -1,8 +1,10 @@
 //! `node folder`: the commands for synced folders.
 
+mod backup;
 mod browsing;
 mod conflicts;
 mod control;
+mod disks;
 mod everyday;
 mod history;
 pub mod last_copies;
@@ -20,8 +22,9 @@ mod why;
 
 use std::path::Path;
 
+pub use backup::backup;
 pub use conflicts::conflicts_in;
-pub use everyday::{backup, restore, sync};
+pub use everyday::{restore, sync};
 use kith_api::folders::{Folder, FolderAccess, ReplicaAction};
 use kith_api::op;
 use kith_api::operation::Request;
@@ -58,8 +61,11 @@ pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<
         FolderVerb::Ls(args) => {
             browsing::ls(&asking(args.path.as_ref().map(Path::new), is_partial)?, args, style)
         }
-        FolderVerb::Cat { path, version } => {
-            browsing::cat(&asking(Some(path), is_partial)?, path, *version)
+        FolderVerb::Cat { path, version, at } => {
+            browsing::cat(&asking(Some(path), is_partial)?, path, *version, at.as_deref())
+        }
+        FolderVerb::Find { text, path, json } => {
+            history::find(&asking(path.as_deref(), |_| true)?, text, path.as_deref(), *json)
         }
         FolderVerb::Add { dir, mode } => membership::add(&client()?, dir, *mode),
         FolderVerb::Join { ticket, dir, merge, plain, mode } => {

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use kith_api::folders::{
-    AskHostedPolicy, AskLeaveHosted, AskPurgeHosted, AskReplicas, FixAction, Folder, Folders,
-    HostedReplica, MemberProgress, NoticeKind, ReplicaAction, ReplicaResult, ReplicaResults,
+    AskHostedPolicy, AskLeaveHosted, AskPurgeDisks, AskPurgeHosted, AskReplicas, FixAction, Folder,
+    Folders, HostedReplica, MemberProgress, NoticeKind, ReplicaAction, ReplicaResult,
+    ReplicaResults,
 };
 use kith_api::op;
 use kith_store::replicas::ReplicaError;
@@ -271,15 +272,25 @@ pub fn purge(
     let since_ms = parse_time(since, jiff::Timestamp::now(), &local_zone()).map_err(|error| {
         CliError::usage("invalid --since", &error.to_string(), "write '2d ago' or 2026-05-01")
     })?;
-    let replica = hosted(client, folder)?.ok_or_else(|| {
-        CliError::usage(
+    let all = client.call(&op::folders())?;
+    let has_disk = |folder: &&Folder| folder.members.iter().any(|one| one.disk().is_some());
+    let request = |dry_run| match (
+        hosted_named(&all, folder)?,
+        lookup(&all.folders, folder).ok().filter(has_disk),
+    ) {
+        (Some(HostedReplica { id, .. }), _) => {
+            Ok(op::purge_hosted_replica(&AskPurgeHosted { id: id.clone(), since_ms, dry_run }))
+        }
+        (None, Some(folder)) => {
+            Ok(op::purge_disks(&AskPurgeDisks { folder: folder.key().into(), since_ms, dry_run }))
+        }
+        (None, None) => Err(CliError::usage(
             what,
             "--since is for an encrypted replica that this device stores",
             "run this on the replica",
-        )
-    })?;
-    let ask = AskPurgeHosted { id: replica.id, since_ms, dry_run: true };
-    let bytes = client.call(&op::purge_hosted_replica(&ask))?.bytes;
+        )),
+    };
+    let bytes = client.call(&request(true)?)?.bytes;
     if bytes == 0 {
         let why = "no version since that time is known to be replaced".into();
         let remedy = format!(
@@ -294,8 +305,7 @@ pub fn purge(
         size(bytes)
     );
     prompt::confirm(yes, &plan, "Delete them?")?;
-    let request = op::purge_hosted_replica(&AskPurgeHosted { dry_run: false, ..ask });
-    call_and_print(client, &request, json, |done| {
+    call_and_print(client, &request(false)?, json, |done| {
         format!("purged {} of versions since {time}\n", size(done.bytes))
     })
     .map(drop)

@@ -31,6 +31,9 @@ pub const ACCEPT: &str = "folder accept ";
 const CODE_ADVICE: &str = "This backup recovery code is only for this folder and replica; the network has its own.\n\
                            Keep it away from your devices and from the replica. It is not shown again, and nothing else can\n\
                            recover the folder once your devices are lost. Encrypted replicas have had no independent audit.";
+const DISK_CODE_ADVICE: &str = "This backup recovery code is for all folders that this device backs up there.\n\
+                                Keep it away from your devices and from the disk. It is not shown again, and nothing else can\n\
+                                recover the files once your devices are lost. Encrypted replicas have had no independent audit.";
 
 pub fn share(
     client: &Client,
@@ -121,9 +124,11 @@ fn for_each_folder(
     CliError::gravest(all.iter().map(|folder| change(folder.key().to_owned())))
 }
 
-fn shown_code(folder: &str, replica: &str, code: &str) -> String {
-    let (folder, replica, code) = (escape(folder), escape(replica), sentence(code));
-    format!("\n{CODE_TITLE}{folder} on {replica}:\n\n    {code}\n\n{CODE_ADVICE}\n")
+/// `replica`: the name of a device, or the path of a disk.
+pub fn shown_code(folder: &str, replica: &str, code: &str) -> String {
+    let advice = if Path::new(replica).is_absolute() { DISK_CODE_ADVICE } else { CODE_ADVICE };
+    let (folder, replica, code) = (escape(folder), sentence(replica), sentence(code));
+    format!("\n{CODE_TITLE}{folder} on {replica}:\n\n    {code}\n\n{advice}\n")
 }
 
 /// A code that replaces another.
@@ -139,7 +144,7 @@ pub fn outcomes(done: &FolderShared, access: FolderAccess, accept: &str) -> Stri
     let access = access.as_str();
     let mut text = String::new();
     for node in &done.nodes {
-        let who = escape(&node.label);
+        let who = sentence(&node.label);
         text += &match node.outcome {
             ShareOutcome::Offered => {
                 let next = format!(
@@ -152,6 +157,9 @@ pub fn outcomes(done: &FolderShared, access: FolderAccess, accept: &str) -> Stri
                 "{who} is already an encrypted replica of {name}; for a new recovery code: {KITH} folder rekey {} --new-code\n",
                 in_shell(&done.name)
             ),
+            ShareOutcome::Ended => {
+                format!("{name} is not backed up to {who} any more; the backup there stays\n")
+            }
             ShareOutcome::Member => format!("{who} has {access} access to {name}\n"),
             ShareOutcome::Withdrawn => format!("{name} is no longer offered to {who}\n"),
             ShareOutcome::Excluded => {

@@ -1,14 +1,16 @@
 //! Formats the history of synced folders: versions, the result of a restore, and the change log.
 
+use std::path::Path;
+
 use jiff::Timestamp;
 use jiff::tz::{AmbiguousOffset, TimeZone};
 use kith_api::folders::{
-    Action, AskRestore, FolderLog, FolderMember, FolderVersions, PathVersion, Restored,
+    Action, AskRestore, Folder, FolderLog, FolderMember, FolderVersions, PathVersion, Restored,
     VersionKind, quantity, restore_command,
 };
 use kith_base::text::variant_name;
 use kith_text::program::KITH;
-use kith_text::{escape, size};
+use kith_text::{escape, escape_to, in_shell, size};
 
 use super::folders::command;
 use super::{Cell, Column, Table, folder_path, sentence};
@@ -61,6 +63,45 @@ pub fn versions(all: &FolderVersions, zone: &TimeZone, style: TerminalStyle) -> 
         text += "there are more versions; choose a file or a smaller directory\n";
     }
     text + &unasked(&all.unasked)
+}
+
+/// The files that a search has found in each folder, with the commands that restore them.
+pub fn found(folders: &[(Folder, FolderVersions)], zone: &TimeZone) -> String {
+    let mut text = String::new();
+    for (folder, all) in folders {
+        for versions in all.versions.chunk_by(|a, b| a.path == b.path) {
+            text += &found_file(folder, versions, zone);
+        }
+        if all.more {
+            text +=
+                &format!("{} has more such files; use more of the name\n", escape(&folder.name));
+        }
+    }
+    let mut silent = Vec::from_iter(folders.iter().flat_map(|(_, all)| all.unasked.clone()));
+    silent.sort_by(|a, b| a.label.cmp(&b.label));
+    silent.dedup_by(|a, b| a.label == b.label);
+    text + &unasked(&silent)
+}
+
+/// `versions`: the current one if there is any, and the last earlier one.
+fn found_file(folder: &Folder, versions: &[PathVersion], zone: &TimeZone) -> String {
+    let [latest, ..] = versions else { return String::new() };
+    let path = Path::new(&folder.path).join(&latest.path).display().to_string();
+    let argument = escape_to(&in_shell(&path), usize::MAX);
+    let (state, advice) = match (latest.replaced_ms, versions.len()) {
+        (Some(ms), _) => (
+            format!("deleted {}", local_time(signed(ms), zone)),
+            format!("  to get it back: {KITH} restore {argument}\n"),
+        ),
+        (None, _) if !latest.here => {
+            ("on another device".into(), format!("  to get it: {KITH} folder include {argument}\n"))
+        }
+        (None, 1) => ("present".into(), String::new()),
+        (None, _) => {
+            ("present".into(), format!("  for its previous version: {KITH} restore {argument}\n"))
+        }
+    };
+    format!("{}  {}, {state}\n{advice}", folder_path(&path), extent(latest))
 }
 
 pub fn folder_log(log: &FolderLog, zone: &TimeZone, style: TerminalStyle) -> String {

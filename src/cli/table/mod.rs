@@ -33,7 +33,7 @@ pub use folder_sharing::folder_members;
 pub use folders::{by_name, folder, folder_details, folder_options, folders, reverted};
 pub use forwards::{forwards, offers};
 pub use health::{device_health, muted};
-pub use history::{attribute_lacks, folder_log, local_time, restored, versions};
+pub use history::{attribute_lacks, folder_log, found, local_time, restored, versions};
 use kith_api::shapes::{
     Graph, Health, HexId, Link, LinkState, NodeState, Peer, Peers, Router, Status, Why,
 };
@@ -52,7 +52,7 @@ pub use replicas::{hosted_policy, hosted_replicas, inherited, replica_results};
 pub use route::{path, ping};
 pub use vocabulary::{activity, connection, device_state, reach};
 
-pub use self::backups::backups;
+pub use self::backups::{backups, backups_json};
 use super::terminal_style::TerminalStyle;
 
 /// Maximum width of a sentence in a cell, in columns.

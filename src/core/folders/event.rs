@@ -11,6 +11,7 @@ use kith_pieces::frame::Reject;
 use serde::{Deserialize, Serialize};
 
 use super::attributes::{AttributeReport, ScannedAttributes, WantedAttributes};
+use super::browsing::search::Search;
 use super::browsing::{BrowseError, BrowseOutcome, DiskResult, DiskTask, Request};
 use super::cause::Cause;
 use super::entry::{Content, Kind};
@@ -23,6 +24,7 @@ use super::key::{FolderId, FolderKey};
 use super::layout::Part;
 use super::problem::FolderProblem;
 use super::removal::{Accepted, Removed};
+use super::replica::disk::Disks;
 use super::replica::job::{Done, ReplicaJob};
 use super::replica::protocol::ReplicaError;
 use super::replica::status::{ReplicaCommand, VerifyReport};
@@ -72,6 +74,8 @@ pub enum Command {
     TakeOrphans,
     /// List the versions at and below a path.
     Versions(FolderPath),
+    /// List the files below a path that a search finds, each with its last earlier version.
+    Find(FolderPath, Search),
     /// Restore versions at and below a path.
     Restore(FolderPath, RestoreOptions),
     /// Act on an encrypted replica.
@@ -226,6 +230,12 @@ pub enum Event {
         replica: NodeId,
         number: u64,
         result: Result<Done, ReplicaError>,
+    },
+    /// These are the disks of a folder. It must come before the folder is opened, or what they have
+    /// confirmed is forgotten.
+    Disks {
+        folder: FolderId,
+        disks: Disks,
     },
     Configure(RateLimits),
     /// The exchange has requested bytes from a peer, or sent bytes to it. The limits count both.
@@ -444,6 +454,8 @@ pub enum Effect {
     ReplicaJob(Box<ReplicaJob>),
     /// End the conversation with this number. Its result is ignored.
     CancelReplicaJob(u64),
+    /// A member has named disks that may be attached here.
+    LookForDisks,
     NeedLink {
         peer: NodeId,
     },

@@ -24,6 +24,7 @@ use super::index::BUCKETS;
 use super::key::FolderId;
 use super::layout::Part;
 use super::removal::Accepted;
+use super::replica::disk::DiskHints;
 use super::replica::inheritance::Inheritance;
 use super::sharing::{FolderSize, Offer, OfferReply};
 use super::state::{DISMISSALS_MAX, Dismissal, GitignoreChoice};
@@ -159,6 +160,8 @@ pub enum FolderFrame {
     OfferSize { folder: FolderId, size: FolderSize },
     /// Whether git's rules apply in the folder. It goes ahead of the sender's entries.
     Gitignore { folder: FolderId, choice: GitignoreChoice },
+    /// Where the sender's disks have their replicas of the folder.
+    Disks { folder: FolderId, hints: DiskHints },
 }
 
 impl FolderFrame {
@@ -177,6 +180,7 @@ impl FolderFrame {
             | FolderFrame::Accepted { folder, .. }
             | FolderFrame::Dismissed { folder, .. }
             | FolderFrame::Gitignore { folder, .. }
+            | FolderFrame::Disks { folder, .. }
             | FolderFrame::Synced { folder, .. } => Some(*folder),
             // A request always gets an answer.
             FolderFrame::Ask { .. }

@@ -85,6 +85,7 @@ pub use self::holder::Holder;
 use self::index::Index;
 pub use self::key::{FolderId, FolderKey};
 use self::link_budget::LinkBudget;
+use self::replica::disk::{DiskHint, Disks};
 use self::replica::inheritance::{Inheritance, InheritedReplica};
 pub use self::requests::FOLDER_REQUEST;
 use self::requests::Requests;
@@ -134,6 +135,8 @@ pub struct Folders {
     browsing: Browsing,
     /// What each replica has said that it stores for the predecessors of this node.
     inheritances: BTreeMap<NodeId, Inheritance>,
+    /// The disks of each folder, whether or not it is open.
+    disks: BTreeMap<FolderId, Disks>,
     folders: BTreeMap<FolderId, Folder>,
     requests: Requests,
     uploads: Uploads,
@@ -177,6 +180,7 @@ impl Folders {
             sharing: Sharing::default(),
             browsing: Browsing::default(),
             inheritances: BTreeMap::new(),
+            disks: BTreeMap::new(),
             folders: BTreeMap::new(),
             requests: Requests::new(limits.download),
             uploads: Uploads::new(&limits),
@@ -254,6 +258,15 @@ impl Folders {
             |row: &ShareRow| row.share.is_some_and(|share| share.state != ShareState::Declined);
         self.folders.get(id).is_some_and(Folder::is_only_backed_up)
             && !self.shares(id).iter().any(is_offered)
+    }
+
+    /// Where the disks of other members have replicas, each with the key of its folder.
+    pub fn disk_hints(&self) -> Vec<(FolderKey, DiskHint)> {
+        let of = |folder: &Folder| {
+            let key = folder.key;
+            folder.disk_hints().into_iter().map(move |hint| (key, hint))
+        };
+        self.folders.values().flat_map(of).collect()
     }
 
     /// Runs a function on the offers.
@@ -384,6 +397,10 @@ impl Folders {
             }
             Event::ReplicaJobEnded { folder, replica, number, result } => {
                 self.replica_job_ended(folder, (replica, number), result, out)
+            }
+            Event::Disks { folder, disks } => {
+                self.disks.insert(folder, disks.clone());
+                self.tell(folder, out, |folder, turn| folder.set_disks(disks, turn));
             }
             Event::Configure(limits) => {
                 self.requests.configure(self.now, limits.download);
@@ -531,6 +548,7 @@ impl Folders {
             if let Some(halted) = self.folders.remove(&id) {
                 folder.resume(halted, self.now);
             }
+            folder.replicas.disks = self.disks.get(&id).cloned().unwrap_or_default();
             self.folders.insert(id, folder);
             self.sharing.review_soon();
             self.tell(id, out, Folder::graph_changed);
@@ -675,6 +693,9 @@ impl Folders {
             }
             FolderFrame::Gitignore { folder, choice } => {
                 self.tell(folder, out, |folder, turn| folder.member_chose(&peer, choice, turn));
+            }
+            FolderFrame::Disks { folder, hints } => {
+                self.tell(folder, out, |folder, turn| folder.member_has_disks(peer, hints, turn));
             }
             FolderFrame::Inheritance(folders) => drop(self.inheritances.insert(peer, folders)),
             FolderFrame::Query { folder, number, proof, question } => {

@@ -295,13 +295,12 @@ impl Requests {
     pub fn add_read(
         &mut self,
         now: Time,
-        peer: NodeId,
+        holder: Holder,
         part: ContentPart,
         manner: Manner,
         out: &mut Vec<Effect>,
     ) -> u64 {
         debug_assert_ne!(manner, Manner::Bundled);
-        let holder = Holder::Member(peer);
         self.add(now, holder, part, manner, out);
         let number = self.next | FOLDER_REQUEST;
         let request = self.peers.get_mut(&holder).and_then(|peer| peer.open.get_mut(&number));

@@ -11,6 +11,7 @@ use super::copies::CopiesMemo;
 use super::filter::PathState;
 use super::index::FolderPath;
 use super::removal::RemovalRecord;
+use super::replica::disk::DiskHint;
 use super::replica::status::ReplicaMemo;
 use super::safety::SafetyMemo;
 use super::scan::Damage;
@@ -81,6 +82,9 @@ pub struct NamedState {
     pub plain_replicas: BTreeSet<NodeId>,
     pub restriction: Restriction,
     pub gitignore: GitignoreChoice,
+    /// What each member has last said about its disks.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub disk_hints: BTreeSet<(NodeId, DiskHint)>,
 }
 
 /// Whether git's rules apply in a folder. Of two choices, the greater one holds.

@@ -2,6 +2,7 @@
 
 use kith_mesh::NodeId;
 use kith_mesh::access::FolderRole;
+use kith_mesh::view::View;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -9,6 +10,7 @@ use super::copies::{Observation, Unpublished};
 use super::entry::Kind;
 use super::index::Totals;
 use super::key::FolderId;
+use super::replica::disk::Disk;
 use super::replica::status::ReplicaStatus;
 use super::safety::Safety;
 
@@ -90,6 +92,12 @@ pub struct FolderRow {
 }
 
 impl FolderRow {
+    /// The name of a member, replica or disk.
+    pub fn name_of(&self, id: &NodeId, view: &View) -> String {
+        let disk = self.members.iter().find(|one| one.id == *id).and_then(MemberStatus::disk);
+        disk.map_or_else(|| view.name(id), |disk| disk.name.clone())
+    }
+
     /// The status of a folder whose index has not been read yet.
     pub fn unread(folder: FolderId, receive_only: bool) -> FolderRow {
         FolderRow {
@@ -320,6 +328,16 @@ pub struct MemberStatus {
 }
 
 impl MemberStatus {
+    /// Present if it is a replica in a directory of this device.
+    pub fn disk(&self) -> Option<&Disk> {
+        self.replica.as_ref()?.disk.as_ref()
+    }
+
+    /// False if it would be lost together with this device's disk.
+    pub fn is_second_copy(&self) -> bool {
+        self.disk().is_none_or(|disk| !disk.is_beside)
+    }
+
     /// A member of which nothing is known.
     pub fn unknown(id: NodeId) -> MemberStatus {
         MemberStatus {

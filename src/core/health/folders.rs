@@ -12,6 +12,8 @@ use kith_mesh::NodeId;
 use super::observation::{Facts, Unchecked};
 use super::{Finding, Key, Kind, Source, millis, period};
 
+const PLUG_IN: &str = "plug that disk in";
+
 /// What is known about a folder of this device.
 #[derive(Clone, Debug)]
 pub struct FolderFacts {
@@ -51,16 +53,18 @@ impl FolderFacts {
             return vec![Unchecked::Folder(row.folder)];
         }
         let key = |kind, device| Unchecked::Key(Key { kind, device, folder: Some(row.folder) });
-        let offline = row.members.iter().filter(|member| member.presence == Presence::Offline);
+        let devices = row.members.iter().filter(|member| member.disk().is_none());
+        let offline = devices.filter(|member| member.presence == Presence::Offline);
         let mut all = Vec::from_iter(offline.map(|member| key(Kind::ReplicaFailing, member.id)));
-        if row.with.is_empty() && !row.members.is_empty() {
+        if row.with.is_empty() && self.member_ids().next().is_some() {
             all.extend([Kind::DiskFull, Kind::Failing].map(|kind| key(kind, me)));
         }
         all
     }
 
     pub(super) fn member_ids(&self) -> impl Iterator<Item = NodeId> {
-        self.row.members.iter().map(|member| member.id)
+        let devices = self.row.members.iter().filter(|member| member.disk().is_none());
+        devices.map(|member| member.id)
     }
 
     fn about(&self, kind: Kind, device: NodeId) -> Finding {
@@ -96,14 +100,16 @@ impl FolderFacts {
     /// What the replica's device sees too has the key under which that device reports it.
     fn of_replica(&self, name: &str, trouble: &ReplicaTrouble, me: NodeId) -> Finding {
         let is_it = |member: &&MemberStatus| member.replica.iter().any(|one| one.name == name);
-        let device = self.row.members.iter().find(is_it).map_or(me, |member| member.id);
+        let member = self.row.members.iter().find(is_it);
+        let device = member.map_or(me, |member| device_of(member, me));
+        let folder = member.and_then(MemberStatus::disk).map(|_| self.row.folder);
         match trouble {
             _ if trouble.is_offer() => self.about(Kind::OpenOffer, device),
             ReplicaTrouble::Failing(ReplicaError::Denied(Denial::Full)) => {
-                Finding::about(Kind::ReplicaFull, device, None)
+                Finding::about(Kind::ReplicaFull, device, folder)
             }
             ReplicaTrouble::Failing(ReplicaError::Denied(Denial::Disk(_))) => {
-                Finding::about(Kind::ReplicaStorage, device, None)
+                Finding::about(Kind::ReplicaStorage, device, folder)
             }
             ReplicaTrouble::Failing(_) => {
                 Finding { depends_on: vec![me], ..self.about(Kind::ReplicaFailing, device) }
@@ -120,7 +126,8 @@ impl FolderFacts {
         let age = overdue(safety.only_here_since_ms?, facts)?;
         let verb = if safety.only_here == 1 { "has" } else { "have" };
         let changes = quantity(safety.only_here, "change");
-        let names = Vec::from_iter(self.member_ids().map(|id| facts.view.name(&id)));
+        let others = members.iter().filter(|member| member.is_second_copy());
+        let names = Vec::from_iter(others.map(|member| self.row.name_of(&member.id, facts.view)));
         let reasons = members.iter().filter_map(|member| self.row.copy_on(member).reason());
         let reasons = Vec::from_iter(
             reasons.filter(|one| matches!(one, Reason::Partial(_) | Reason::Silent(_))),
@@ -134,16 +141,23 @@ impl FolderFacts {
             )
         } else if self.row.paused {
             ("because the folder is paused".into(), "resume it")
-        } else if names.is_empty() {
+        } else if members.is_empty() {
             ("because the folder is not shared".into(), "share it with another device")
+        } else if names.is_empty() {
+            (
+                "because its backup is on the same disk".into(),
+                "back it up to another disk or device",
+            )
         } else if reasons.len() == members.len() {
-            let reasons = Vec::from_iter(reasons.iter().map(|one| describe(*one, facts)));
+            let reasons = Vec::from_iter(reasons.iter().map(|one| self.describe(*one, facts)));
             (
                 format!("because {}", first_few(&reasons)),
                 "share it with a device that is on and keeps everything",
             )
         } else {
-            (format!("and not confirmed by {}", first_few(&names)), Kind::OnlyHere.remedy())
+            let has_device = self.member_ids().next().is_some();
+            let remedy = if has_device { Kind::OnlyHere.remedy() } else { PLUG_IN };
+            (format!("and not confirmed by {}", first_few(&names)), remedy)
         };
         Some(Finding {
             text: format!("{changes} {verb} been only on this device for {age}, {why}"),
@@ -160,6 +174,9 @@ impl FolderFacts {
         self.row.safety.backups.iter().filter_map(|backup| {
             let age = overdue(backup.since_ms, facts)?;
             let member = self.row.members.iter().find(|member| member.id == backup.replica)?;
+            if member.disk().is_some() && self.latest_disk() != Some(member.id) {
+                return None;
+            }
             let is_offer = member.replica.as_ref()?.troubles.iter().any(ReplicaTrouble::is_offer);
             let unconfirmed = format!("its backup has not been confirmed for {age}");
             let (text, remedy) = match self.row.copy_on(member).reason() {
@@ -169,9 +186,13 @@ impl FolderFacts {
                 ),
                 _ if self.row.paused => (unconfirmed, "resume the folder here"),
                 Some(reason @ Reason::Unvouched(..)) => (
-                    format!("{unconfirmed}: {}", describe(reason, facts)),
+                    format!("{unconfirmed}: {}", self.describe(reason, facts)),
                     "switch on a device that keeps the whole folder",
                 ),
+                _ if let Some(disk) = member.disk() => {
+                    let remedy = disk.attachment.map_or(PLUG_IN, |_| "check that disk");
+                    (format!("changes have waited for {} for {age}", disk.name), remedy)
+                }
                 _ => (unconfirmed, Kind::NoBackup.remedy()),
             };
             Some(Finding {
@@ -180,11 +201,26 @@ impl FolderFacts {
                 since_ms: Some(backup.since_ms),
                 // A device that reaches nobody cannot tell on whose side the fault is.
                 may_pass: !is_offer
-                    && (facts.is_alone() || self.is_starting() || is_catching_up(member)),
+                    && (facts.is_alone() && member.disk().is_none()
+                        || self.is_starting()
+                        || is_catching_up(member)),
                 depends_on: vec![facts.view.me],
-                ..self.about(Kind::NoBackup, backup.replica)
+                ..self.about(Kind::NoBackup, device_of(member, facts.view.me))
             })
         })
+    }
+
+    /// Disks take turns, so only the one with the most recent second copy can be overdue.
+    fn latest_disk(&self) -> Option<NodeId> {
+        let ranked = self.row.safety.backups.iter().filter_map(|backup| {
+            let member = self.row.members.iter().find(|member| member.id == backup.replica)?;
+            member.disk().map(|_| (member.is_second_copy(), backup.since_ms, member.id))
+        });
+        ranked.max().map(|(.., id)| id)
+    }
+
+    fn describe(&self, reason: Reason, facts: &Facts) -> String {
+        reason.describe(&|id| self.row.name_of(&id, facts.view))
     }
 
     /// A paused folder does not see what is saved in it.
@@ -237,8 +273,9 @@ pub fn advice(problem: &FolderProblem) -> Option<&'static str> {
     })
 }
 
-fn describe(reason: Reason, facts: &Facts) -> String {
-    reason.describe(&|id| facts.view.name(&id))
+/// The device that a holder's problems are about.
+fn device_of(holder: &MemberStatus, me: NodeId) -> NodeId {
+    if holder.disk().is_some() { me } else { holder.id }
 }
 
 /// The time since then in words, if it is too long.

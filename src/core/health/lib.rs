@@ -19,6 +19,7 @@ mod publisher;
 mod report;
 #[cfg(test)]
 mod tests;
+mod visits;
 
 pub use audience::ReportAudience;
 pub use copies::discount_copies;
@@ -30,6 +31,7 @@ pub use messages::undelivered;
 pub use observation::{Facts, Observation, Verdict};
 pub use publisher::Publisher;
 pub use report::{HealthReport, ReportKey, ReportKeys, Reported, Version};
+pub use visits::{Visit, finished_visits};
 
 fn millis(duration: std::time::Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)

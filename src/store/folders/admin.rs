@@ -237,8 +237,8 @@ impl FolderStore {
 
     /// The other folders that a directory contains or lies in, with their roots. This does not
     /// block.
-    pub fn overlapping(&self, path: &Path, id: &FolderId) -> Vec<(FolderId, PathBuf)> {
-        let others = self.sites().into_iter().filter(|site| site.id != *id);
+    pub fn overlapping(&self, path: &Path, own: Option<FolderId>) -> Vec<(FolderId, PathBuf)> {
+        let others = self.sites().into_iter().filter(|site| Some(site.id) != own);
         let roots = others.map(|site| (site.id, site.real_root.lock().clone()));
         roots.filter(|(_, other)| path.starts_with(other) || other.starts_with(path)).collect()
     }
@@ -253,7 +253,7 @@ impl FolderStore {
         if self.0.shared.private.iter().any(|private| path.starts_with(resolved(private))) {
             return Err(AddError::Private(path.to_owned()));
         }
-        let mut others = self.overlapping(path, id).into_iter();
+        let mut others = self.overlapping(path, Some(*id)).into_iter();
         match others.find(|(other, root)| root == path || !may_overlap.contains(other)) {
             Some((_, other)) => Err(AddError::Nested { path: path.to_owned(), other }),
             None => Ok(()),
@@ -263,7 +263,7 @@ impl FolderStore {
     pub(super) fn stop_watching(&self, site: &Site) {
         self.0.shared.watcher.forget(&site.root);
         // The other folder has used some of those watches.
-        if !self.overlapping(&site.root, &site.id).is_empty() {
+        if !self.overlapping(&site.root, Some(site.id)).is_empty() {
             self.0.shared.watcher.ask_for_scans();
         }
     }

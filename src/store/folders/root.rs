@@ -20,6 +20,7 @@ use super::site::Site;
 use crate::book_db::BOOK_FILE;
 use crate::identity::KEY_FILE;
 use crate::pieces::place::split;
+use crate::replicas::is_backup_of;
 
 /// What a file system can do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -301,6 +302,9 @@ impl<'a> Root<'a> {
         if holds_state(&dir)? {
             self.site.keep_private(path);
             return Err(barred("it holds the state of a kith node"));
+        }
+        if is_backup_of(&self.site.folder.key.id(), &name, || self.site.path(path)) {
+            return Err(barred("it is the backup of this folder"));
         }
         if self.site.options.lock().backup.excludes_caches && is_cache(&dir, &self.site.path(path))?
         {

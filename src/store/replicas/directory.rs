@@ -132,7 +132,7 @@ impl ReplicaDirectory {
     }
 
     /// Reads the directory without a daemon. Nothing is written to it.
-    pub fn converse(self) -> Result<impl ReplicaConversation, Denial> {
+    pub fn converse(self) -> Result<impl ReplicaConversation + Send, Denial> {
         // Its running time is unknown, so any of its history may have expired.
         let state = HostState { age_s: u32::MAX, ..HostState::default() };
         Ok(Offline(Host::open(Arc::new(self), state)?, VecDeque::new()))
@@ -219,6 +219,10 @@ impl ReplicaConversation for Offline {
     }
 
     fn receive(&mut self) -> Result<ReplicaResponse, ReplicaError> {
-        Ok(self.0.answer(self.1.pop_front().ok_or(ReplicaError::Protocol)?, Right::Recover, unix_ms()))
+        Ok(self.0.answer(
+            self.1.pop_front().ok_or(ReplicaError::Protocol)?,
+            Right::Recover,
+            unix_ms(),
+        ))
     }
 }

@@ -5,7 +5,9 @@
 
 mod copies;
 mod directory;
+mod disks;
 mod finishing;
+mod pipeline;
 mod recovered;
 #[cfg(test)]
 mod tests;
@@ -38,7 +40,13 @@ use serde::{Deserialize, Serialize};
 pub use self::copies::LogCopies;
 use self::directory::disk_denial;
 pub use self::directory::{DirectoryError, ReplicaDirectory};
+pub(crate) use self::disks::is_backup_of;
+pub use self::disks::{
+    BackupOnDisk, DiskError, DiskOutcome, DiskPlan, DiskRequest, DiskSession, DiskStore, DiskUser,
+    USUAL_NAME, backups_in, destinations_for, resolved_destination,
+};
 pub use self::finishing::finish_recovery;
+pub use self::pipeline::Pipeline;
 pub use self::recovered::{RecoveredTree, RecoveryTally, is_below_any};
 pub use self::unfinished::UnfinishedRecovery;
 use self::watched::Watched;
@@ -148,6 +156,7 @@ struct Inner {
     state: Option<Arc<StateDir>>,
     unreadable: Option<String>,
     copies: LogCopies,
+    disks: DiskStore,
     rows: Mutex<BTreeMap<FolderId, (HostedRow, Running)>>,
     /// Held while the list is changed and written.
     saving: Mutex<()>,
@@ -186,6 +195,7 @@ impl ReplicaStore {
             list.into_iter().flatten().map(|(folder, hosted)| (folder, unopened(folder, hosted)));
         ReplicaStore(Arc::new(Inner {
             copies: LogCopies::new(state.as_deref()),
+            disks: DiskStore::open(state.clone()),
             state,
             unreadable,
             rows: Mutex::new(rows.collect()),
@@ -201,6 +211,11 @@ impl ReplicaStore {
     /// This node's copies of the logs on other replicas.
     pub fn copies(&self) -> &LogCopies {
         &self.0.copies
+    }
+
+    /// The replicas of this node's own folders on its disks.
+    pub fn disks(&self) -> &DiskStore {
+        &self.0.disks
     }
 
     /// All replicas and offers.

@@ -23,6 +23,9 @@ use super::directory::unless_missing;
 use crate::folders::descend;
 use crate::pieces::place::split;
 
+/// Number of pieces of a file after which its writing to the disk begins.
+const WRITTEN_BACK_EVERY: u32 = 32;
+
 /// What was written so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct RecoveryTally {
@@ -41,7 +44,7 @@ pub struct RecoveryTally {
 pub struct RecoveredTree {
     pub tally: RecoveryTally,
     /// Learns the length of each piece.
-    pub on_progress: Box<dyn FnMut(u64)>,
+    pub on_progress: Box<dyn FnMut(u64) + Send>,
     /// Whether an earlier attempt has written to the directory.
     pub resumes: bool,
     root: Dir,
@@ -163,7 +166,12 @@ impl RecoveredTree {
                 }
                 let Some((file, temporary)) = &self.partial else { return Ok(()) };
                 file.write_sparse(bytes, content.piece_start(piece), false)?;
-                if piece + 1 < content.pieces() {
+                let is_last = piece + 1 >= content.pieces();
+                // Otherwise the disk would be idle now, and the last sync would wait for it.
+                if piece > 0 && (is_last || piece.is_multiple_of(WRITTEN_BACK_EVERY)) {
+                    file.begin_write_back();
+                }
+                if !is_last {
                     return Ok(());
                 }
                 file.set_modified(entry.modified_ns)?;

@@ -13,7 +13,10 @@ use kith_mesh::seeded_rng::SeededRng;
 use rustix::fs::{AtFlags, CWD, FileType, Mode, Timespec, Timestamps, XattrFlags, makedev};
 use serde_json::Value;
 
-use crate::folders::machine::{Machine, stopped};
+use crate::common::{noise, text};
+use crate::folders::machine::{Machine, files_in, list, mentions, share, stopped};
+use crate::folders::mounts::Disk;
+use crate::folders::replicas::on_disks::back_up;
 use crate::folders::replicas::{
     AS_A_USER, differences, directory, replicate, visit, with_code_within,
 };
@@ -72,6 +75,118 @@ pub fn run(rng: SeededRng, is_root: bool) {
         let found = differences(&laptop, &format!("state{round}"), &copy);
         assert!(found.is_empty(), "round {round}: {found:#?}");
     }
+}
+
+/// The same with two disks at one mount point, which lose power, fill up, take turns, and are
+/// carried to another member.
+pub fn run_on_disks(rng: SeededRng, make: fn(&Path) -> Option<Disk>) {
+    let [mut laptop, mut desk] = stopped(["laptop", "desk"]);
+    laptop.start();
+    desk.start();
+    share(&[&laptop, &desk]);
+    let mut tree = Tree { top: laptop.path(""), rng, is_root: true, names: 0 };
+    let (point, destination) = (laptop.at("usb"), laptop.at("usb/kith"));
+    let mut disks = Vec::new();
+    for name in ["first", "second"] {
+        let Some(mut disk) = make(&laptop.at(name)) else { return };
+        disk.unplug();
+        disk.plug_in_at(&point);
+        let made: Value =
+            serde_json::from_str(&back_up(&laptop, "notes", &destination, &["--json"])).unwrap();
+        let mut rows = list(&made["folders"][0]["backups"]).iter();
+        let id = text(&rows.find(|row| row["replica"]["disk"]["attached"] == true).unwrap()["id"]);
+        disk.unplug();
+        disks.push((disk, id));
+    }
+    laptop.wait_for(&[&desk]);
+    desk.stop();
+    let confirm = |machine: &Machine, id: &str| {
+        machine.until("it knows the disk", |status| mentions(&status["members"], id));
+        let done = machine.try_folder(&[
+            "wait",
+            "notes",
+            "--for",
+            id,
+            "--allow-only-here",
+            "--timeout",
+            "90",
+        ]);
+        assert_eq!(done.code, Some(0), "{done:?}\n{:#}", machine.status());
+    };
+    let recover = |laptop: &Machine, args: &[&str]| {
+        let from = destination.display().to_string();
+        let done = with_code_within(laptop, &[], &[&["recover", &from, "--json"], args].concat());
+        assert_eq!((done.code, &*done.stderr), (Some(0), ""), "{done:?}");
+        serde_json::from_str::<Value>(&done.stdout).unwrap()
+    };
+    let mut mishaps =
+        [Mishap::PowerCut, Mishap::PowerCut, Mishap::Full, Mishap::Carried, Mishap::Crash];
+    tree.rng.shuffle(&mut mishaps);
+    let mut states = Vec::new();
+    for (round, mishap) in mishaps.into_iter().enumerate() {
+        let turn = tree.rng.below(2) as usize;
+        let (disk, id) = &disks[turn];
+        (0..CHANGES / 2).for_each(|_| tree.change());
+        disk.plug_in();
+        let filler = (mishap == Mishap::Full).then(|| disk.fill());
+        fs::write(tree.new_path(), noise(tree.rng.below(1 << 32), 2 << 20)).unwrap();
+        (0..CHANGES / 2).for_each(|_| tree.change());
+        // This begins the upload, which the mishap then interrupts.
+        laptop.folder(&["rescan", "notes"]);
+        thread::sleep(Duration::from_millis(tree.rng.below(400)));
+        match mishap {
+            Mishap::PowerCut => disk.cut_power(),
+            Mishap::Full => {
+                laptop.until("it is full", |status| mentions(&status["notices"], "full"));
+                fs::remove_file(filler.unwrap()).unwrap();
+                disk.unplug();
+            }
+            Mishap::Crash => {
+                laptop.crash();
+                disk.cut_power();
+                laptop.start();
+            }
+            Mishap::Carried => {
+                disk.unplug();
+                desk.start();
+                (0..CHANGES / 2).for_each(|_| tree.change());
+                laptop.wait_for(&[&desk]);
+                laptop.stop();
+                disk.plug_in();
+                confirm(&desk, id);
+                recover(&laptop, &[&format!("carried{round}")]);
+                assert_eq!(files_in(&laptop.at(&format!("carried{round}"))), desk.files());
+                desk.stop();
+                disk.unplug();
+                laptop.start();
+            }
+        }
+        disk.plug_in();
+        confirm(&laptop, id);
+        // What is confirmed must outlast this.
+        disk.cut_power();
+        laptop.sh(&format!("cp -a notes state{round}"));
+        disk.plug_in();
+        states.push((turn, recover(&laptop, &["unused", "--dry-run"])["change"].to_string()));
+        disk.unplug();
+        assert_eq!(point.read_dir().unwrap().count(), 0);
+    }
+    laptop.stop();
+    for (round, (turn, change)) in states.iter().enumerate() {
+        disks[*turn].0.plug_in();
+        recover(&laptop, &[&format!("copy{round}"), "--change", change]);
+        let found = differences(&laptop, &format!("state{round}"), &format!("copy{round}"));
+        assert!(found.is_empty(), "round {round} of {mishaps:?}: {found:#?}");
+        disks[*turn].0.unplug();
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Mishap {
+    PowerCut,
+    Full,
+    Carried,
+    Crash,
 }
 
 struct Tree {

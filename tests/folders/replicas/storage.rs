@@ -162,11 +162,11 @@ fn old_versions_expire_and_current_files_do_not() {
     desk.wait_for(&[&vps]);
     assert_eq!(recover(&desk, &address(&vps), &["--at", &time]), earlier);
     for (keep, said) in
-        [("6months", "186d"), ("1y", "365d"), ("6m", "folder set notes --keep 365d")]
+        [("6months", "186d"), ("1y", "365d"), ("6min", "folder set notes --keep 365d")]
     {
         let policy = vps.folder(&["set", "notes", "--keep", keep]);
         assert!(
-            policy.contains(said) && policy.contains("will delete") == (keep == "6m"),
+            policy.contains(said) && policy.contains("will delete") == (keep == "6min"),
             "{policy}"
         );
     }

@@ -78,8 +78,7 @@ pub const WORDS: &[(&str, &str)] = &[
     ("undo|undelete|rollback", "restore"),
     ("dump", "folder cat"),
     ("mount|browse", "folder ls"),
-    ("find|search $1 $2", "folder ls $2 --find $1"),
-    ("find|search $1", "folder ls FOLDER --find $1"),
+    ("find|search|locate", "folder find"),
     // Folders.
     ("sync add|start|create", "sync"),
     ("backup stop|remove|rm ...", "folder unshare --help"),
@@ -132,7 +131,7 @@ pub const ADVICE: &[(&str, &str)] = &[
     ),
     (
         "prune|--keep|--keep-daily|--keep-last|--keep-within",
-        "a backup expires by itself; on its device, set how long it keeps versions: folder set NAME --keep 30d",
+        "a backup expires by itself; where it is stored, set how long it keeps versions: folder set NAME --keep 30d",
     ),
     (
         "proxy|socks|exit-node|funnel",

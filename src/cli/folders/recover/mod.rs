@@ -47,8 +47,8 @@ pub fn recover(flags: &Flags, args: &RecoverArgs) -> Result<(), CliError> {
         .as_deref()
         .map(|dir| UnfinishedRecovery::read(dir).map_err(|error| unwritable(dir, &error)));
     let earlier = earlier.transpose()?.flatten();
-    let Opened { mut replica, archive, .. } =
-        source::open(flags, &args.source, args.folder.as_deref())?;
+    let Opened { mut replica, archive, destination, .. } =
+        source::open(flags, &args.source, args.folder.as_deref(), args.dir.as_deref())?;
     if args.changes {
         return listing::changes(args, archive, &mut *replica);
     }
@@ -101,7 +101,7 @@ pub fn recover(flags: &Flags, args: &RecoverArgs) -> Result<(), CliError> {
         tally.attributes = finish_recovery(dir, &recovery, is_wanted, is_complete)
             .map_err(|error| unwritable(dir, &error))?;
     }
-    report(args, &recovery, &tally)
+    report(args, &recovery, &tally, destination.as_deref())
 }
 
 fn moment(args: &RecoverArgs) -> Result<Moment, CliError> {
@@ -133,7 +133,7 @@ fn count(args: &RecoverArgs, recovery: &Recovery) -> Result<RecoveryTally, CliEr
     Err(unreadable(&args.source, why, "--list shows its files, and --changes when a path existed"))
 }
 
-fn progress(total: u64) -> Box<dyn FnMut(u64)> {
+fn progress(total: u64) -> Box<dyn FnMut(u64) + Send> {
     let style =
         ProgressStyle::with_template("{bar:24} {binary_bytes} of {binary_total_bytes}, {eta} left");
     // It is cleared when it is dropped.
@@ -155,7 +155,8 @@ fn fetch(
     recovery: &mut Recovery,
     replica: &mut dyn ReplicaConversation,
 ) -> Result<RecoveryTally, CliError> {
-    let written = recovery.write(replica, &mut tree, |path| is_below_any(path, &args.paths));
+    let written = tree
+        .receive(|target| recovery.write(replica, target, |path| is_below_any(path, &args.paths)));
     written.map_err(|error| {
         unreadable(&args.source, error, "repeat this command; it goes on where it has stopped")
     })?;
@@ -192,7 +193,13 @@ fn shown_time(ms: u64) -> String {
     local_time(ms.saturating_add(999).cast_signed(), &local_zone())
 }
 
-fn report(args: &RecoverArgs, recovery: &Recovery, tally: &RecoveryTally) -> Result<(), CliError> {
+/// `destination`: that of the disk from which it was recovered.
+fn report(
+    args: &RecoverArgs,
+    recovery: &Recovery,
+    tally: &RecoveryTally,
+    destination: Option<&Path>,
+) -> Result<(), CliError> {
     let unvouched = recovery.unvouched().filter(|path| is_below_any(path, &args.paths));
     let unvouched = Vec::from_iter(unvouched.map(|path| path.to_string()));
     if !unvouched.is_empty() {
@@ -226,6 +233,10 @@ fn report(args: &RecoverArgs, recovery: &Recovery, tally: &RecoveryTally) -> Res
         Some(dir) if verdict.is_err() || !args.paths.is_empty() => {
             format!("recovered {found}, into {dir}\n")
         }
+        Some(dir) if let Some(disk) = destination => format!(
+            "recovered {found}, into {dir}\nto go on with this backup: {KITH} backup {dir} {}\n",
+            in_shell(std::path::absolute(disk).as_deref().unwrap_or(disk).display())
+        ),
         Some(dir) => format!(
             "recovered {found}, into {dir}\nto go on with this replica, join its network as an admin (docs/replicas.md), \
              and run: {KITH} folder rejoin REPLICA {dir}\n"

@@ -67,7 +67,7 @@ pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
     }
     let path = absolute(&args.dir)?;
     let source = args.from.as_deref().unwrap_or(args.replica.as_ref());
-    let opened = source::open(flags, source, args.folder.as_deref());
+    let opened = source::open(flags, source, args.folder.as_deref(), None);
     let Opened { archive, code, .. } = opened.map_err(|error| match error.exit() {
         Exit::Failed => failure(&error.in_short(), OTHER_SOURCES),
         _ => error,

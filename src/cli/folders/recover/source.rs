@@ -1,8 +1,9 @@
 //! Finds a replica, and the recovery code that opens it.
 
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use kith_api::op;
 use kith_net::redial::{REDIAL_FOR, Redial};
@@ -10,11 +11,12 @@ use kith_net::replica::Call;
 use kith_net::tls::Tls;
 use kith_store::identity::Identity;
 use kith_store::replicas::{
-    Archive, RecoveryCode, RecoveryError, ReplicaConversation, ReplicaDirectory, ReplicaError,
+    Archive, BackupOnDisk, Pipeline, RecoveryCode, RecoveryError, ReplicaConversation,
+    ReplicaDirectory, ReplicaError, USUAL_NAME, backups_in,
 };
 use kith_text::address::{dialable, look_up};
-use kith_text::escape;
 use kith_text::pasted::find_all;
+use kith_text::{escape, in_shell};
 
 use crate::cli::args::Flags;
 use crate::cli::client::Client;
@@ -27,7 +29,8 @@ const SOURCES: &str = "give the replica's directory, a copy of it, or its addres
 pub const CODE_TITLE: &str = "Recovery code of ";
 
 enum Source {
-    Directory(ReplicaDirectory),
+    /// One that was on a disk has a charter.
+    Directory(ReplicaDirectory, Option<Box<BackupOnDisk>>),
     Addresses(Vec<SocketAddr>),
 }
 
@@ -36,6 +39,8 @@ pub struct Opened {
     pub replica: Box<dyn ReplicaConversation>,
     pub archive: Archive,
     pub code: RecoveryCode,
+    /// The destination of its disk, if it is on one.
+    pub destination: Option<PathBuf>,
 }
 
 pub fn unreadable(source: &Path, why: impl ToString, remedy: &str) -> CliError {
@@ -47,9 +52,22 @@ pub fn unreadable(source: &Path, why: impl ToString, remedy: &str) -> CliError {
     )
 }
 
-/// Opens a replica with the code from standard input that opens the most of it.
-pub fn open(flags: &Flags, source: &Path, folder: Option<&str>) -> Result<Opened, CliError> {
-    let located = locate(flags, source)?;
+/// Opens a replica with the code from standard input that opens the most of it. Of the backups on a
+/// disk, it takes that of `folder`, or else the one with the name of `dir`.
+pub fn open(
+    flags: &Flags,
+    source: &Path,
+    folder: Option<&str>,
+    dir: Option<&Path>,
+) -> Result<Opened, CliError> {
+    let located = match on_disk(source, folder, dir)? {
+        Some(backup) => {
+            Source::Directory(ReplicaDirectory(backup.directory.clone()), Some(backup.into()))
+        }
+        None => locate(flags, source)?,
+    };
+    // The code of a disk has the title of only its first folder.
+    let folder = folder.filter(|_| !matches!(located, Source::Directory(_, Some(_))));
     let mut best: Option<Opened> = None;
     let mut folders = BTreeSet::new();
     for code in read_codes(folder)? {
@@ -75,7 +93,11 @@ pub fn open(flags: &Flags, source: &Path, folder: Option<&str>) -> Result<Opened
         return Err(unreadable(source, why, "add --folder NAME, or enter only one code"));
     }
     best.ok_or_else(|| {
-        unreadable(source, RecoveryError::WrongCode, "each replica of each folder has its own code")
+        unreadable(
+            source,
+            RecoveryError::WrongCode,
+            "each disk, and each folder on each device, has its own code",
+        )
     })
 }
 
@@ -104,9 +126,19 @@ fn read_codes(folder: Option<&str>) -> Result<Vec<RecoveryCode>, CliError> {
 
 impl Source {
     fn open(&self, code: RecoveryCode) -> Result<Opened, RecoveryError> {
+        let (code, destination) = match self {
+            Source::Directory(_, Some(backup)) => (
+                backup.charter.admit(code).ok_or(RecoveryError::WrongCode)?,
+                backup.directory.parent().map(Path::to_owned),
+            ),
+            _ => (code, None),
+        };
         let mut replica: Box<dyn ReplicaConversation> = match self {
-            Source::Directory(directory) => {
-                Box::new(directory.clone().converse().map_err(ReplicaError::from)?)
+            Source::Directory(directory, _) => {
+                let directory = directory.clone().converse().map_err(ReplicaError::from)?;
+                let (pipeline, serve) = Pipeline::to(directory);
+                std::thread::spawn(serve);
+                Box::new(pipeline)
             }
             Source::Addresses(addrs) => {
                 let failure =
@@ -123,13 +155,55 @@ impl Source {
                 }))
             }
         };
-        Ok(Opened { archive: Archive::open(&mut *replica, &code)?, replica, code })
+        Ok(Opened { archive: Archive::open(&mut *replica, &code)?, replica, code, destination })
+    }
+}
+
+/// The backup that is meant, if the source is one on a disk, a destination, or the disk itself.
+fn on_disk(
+    source: &Path,
+    folder: Option<&str>,
+    dir: Option<&Path>,
+) -> Result<Option<BackupOnDisk>, CliError> {
+    if !source.is_dir() {
+        return Ok(None);
+    }
+    let list = |path: &Path| backups_in(path).map_err(|error| unreadable(source, error, SOURCES));
+    let mut all = Vec::from_iter(BackupOnDisk::read(source.into()));
+    for destination in [source.to_owned(), source.join(USUAL_NAME)] {
+        if all.is_empty() && destination.is_dir() {
+            all = list(&destination)?;
+        }
+    }
+    let is_named =
+        |one: &&BackupOnDisk, name: &OsStr| name == one.name() || one.directory.ends_with(name);
+    let wanted = folder.map(OsStr::new).or(dir.and_then(Path::file_name));
+    let named =
+        Vec::from_iter(all.iter().filter(|one| wanted.is_some_and(|name| is_named(one, name))));
+    match (&named[..], &all[..]) {
+        ([one], _) => Ok(Some((*one).clone())),
+        (_, [one]) if folder.is_none() => Ok(Some(one.clone())),
+        (_, []) => Ok(None),
+        _ => {
+            let has_twin = |one: &BackupOnDisk| {
+                all.iter().filter(|other| other.name() == one.name()).count() > 1
+            };
+            let names =
+                all.iter().map(|one| match one.directory.file_name().filter(|_| has_twin(one)) {
+                    Some(name) => in_shell(name.display()),
+                    None => in_shell(one.name()),
+                });
+            let why = format!("it has backups of {}", Vec::from_iter(names).join(", "));
+            Err(unreadable(source, why, "choose one with --folder NAME"))
+        }
     }
 }
 
 fn locate(flags: &Flags, source: &Path) -> Result<Source, CliError> {
     let directory = ReplicaDirectory(source.into());
-    let Err(error) = directory.check_readable() else { return Ok(Source::Directory(directory)) };
+    let Err(error) = directory.check_readable() else {
+        return Ok(Source::Directory(directory, None));
+    };
     let name = source.to_str().filter(|text| !text.contains(std::path::is_separator));
     let addrs = name.and_then(|name| {
         addresses_of_device(flags, name).or_else(|| look_up(&dialable(name).ok()?).ok())

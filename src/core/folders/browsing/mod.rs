@@ -14,7 +14,7 @@ mod freeing;
 pub mod listing;
 mod poll;
 mod reading;
-mod search;
+pub mod search;
 mod serving;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! Fetches one part of a file from any member that has it.
+//! Fetches one part of a file from any member that has it, or else from a replica.
 
 use kith_mesh::{NodeId, Time};
 use kith_pieces::frame::Reject;
@@ -46,8 +46,8 @@ pub fn is_part_of(content: &Content, list: &[u8], part: Part, bytes: &[u8]) -> b
 pub(super) struct Reading {
     folder: FolderId,
     wanted: PartWanted,
-    /// The member that is asked, and the request.
-    request: Option<(NodeId, u64)>,
+    /// The holder that is asked, and the request.
+    request: Option<(Holder, u64)>,
     has_arrived: bool,
     busy: u32,
     /// Since when there is no linked member to ask.
@@ -60,16 +60,18 @@ impl Reading {
     }
 
     pub fn awaits(&self, request: (NodeId, u64)) -> bool {
-        self.request == Some(request)
+        self.request.is_some_and(|(holder, number)| (holder.device(), number) == request)
     }
 
     pub fn ended(&mut self, result: Result<(), Reject>, now: Time) {
         let Err(why) = result else { return self.has_arrived = true };
-        let Some((peer, _)) = self.request.take() else { return };
+        let Some((holder, _)) = self.request.take() else { return };
+        let peer = holder.device();
         self.idle_since = now;
         match why {
             Reject::Busy if self.busy < BUSY_MAX => self.busy += 1,
-            Reject::Disk => {
+            // A replica gives the same answer for content that it never had.
+            Reject::Disk if holder.member().is_some() => {
                 _ = self.wanted.silent.insert(peer, Silence::Incomplete(Coverage::Unreadable))
             }
             Reject::Busy => _ = self.wanted.silent.insert(peer, Silence::Refused),
@@ -86,15 +88,16 @@ impl Reading {
         let folder = step.around.folders.get(&self.folder);
         let is_linked = |id: &NodeId| folder.is_some_and(|folder| folder.members.contains_key(id));
         let PartWanted { path, content, part, urgent, silent } = &mut self.wanted;
-        if let Some((peer, request)) = self.request {
-            step.hold_link(peer);
+        if let Some((holder, request)) = self.request {
+            let peer = holder.device();
+            holder.member().into_iter().for_each(|member| step.hold_link(member));
             if self.has_arrived {
                 return Some(Ok(BrowseOutcome::Part {
                     peer,
                     request,
                     silent: std::mem::take(silent),
                 }));
-            } else if requests.is_open(&Holder::Member(peer), request) {
+            } else if requests.is_open(&holder, request) {
                 return None;
             }
             // A member whose link has broken is asked again on the next one.
@@ -110,7 +113,12 @@ impl Reading {
         let mut members = folder.view().member_ids();
         members.retain(|id| !silent.contains_key(id));
         let (linked, others): (Vec<NodeId>, _) = members.into_iter().partition(is_linked);
-        if linked.is_empty() {
+        let mut holders = Vec::from_iter(linked.into_iter().map(Holder::Member));
+        if holders.is_empty() {
+            holders.extend(folder.replicas.sources());
+            holders.retain(|replica| !silent.contains_key(&replica.device()));
+        }
+        if holders.is_empty() {
             let is_coming =
                 |id: &&NodeId| is_reachable(id, step.around) && !folder.view().is_absent(id);
             let coming = Vec::from_iter(others.iter().filter(is_coming).copied());
@@ -127,8 +135,7 @@ impl Reading {
         }
         self.idle_since = now;
         let manner = if *urgent { Manner::Urgent } else { Manner::Alone };
-        let holders = Vec::from_iter(linked.into_iter().map(Holder::Member));
-        let peer = requests.least_busy(&holders, now, manner)?.device();
+        let holder = requests.least_busy(&holders, now, manner)?;
         if !requests.is_full(self.folder, now, manner) {
             let part = ContentPart {
                 folder: self.folder,
@@ -136,8 +143,8 @@ impl Reading {
                 content: *content,
                 part: *part,
             };
-            self.request = Some((peer, requests.add_read(now, peer, part, manner, step.out)));
-            step.hold_link(peer);
+            self.request = Some((holder, requests.add_read(now, holder, part, manner, step.out)));
+            holder.member().into_iter().for_each(|member| step.hold_link(member));
         }
         None
     }

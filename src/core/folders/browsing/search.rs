@@ -4,7 +4,7 @@ use kith_base::text::typed::unaccented;
 
 /// A path must have all words of a search, in any letter case and with any accents. Its last name
 /// must have one of them, or a matching directory would bring all its files.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Search {
     text: String,
 }

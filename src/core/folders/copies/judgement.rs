@@ -104,9 +104,18 @@ impl FolderRow {
         Completeness::of(&reasons, holder.observed.summary.heard_ms)
     }
 
-    /// Whether a member or replica has all files that are on this device.
+    /// Whether a member or replica has a second copy of all files that are on this device.
     pub fn is_confirmed_by(&self, holder: &MemberStatus) -> bool {
-        self.unconfirmed(holder).is_empty()
+        holder.is_second_copy() && self.unconfirmed(holder).is_empty()
+    }
+
+    /// Whether a holder is an attached disk with which kith has nothing left to do.
+    pub fn can_unplug(&self, holder: &MemberStatus) -> bool {
+        holder.disk().is_some_and(|disk| !disk.is_busy)
+            && is_answering(holder)
+            && holder.backlog == Some(0)
+            && self.scanned
+            && !self.scanning
     }
 
     /// The other holders that are known to have all files of this one. None stands for this device.
@@ -138,7 +147,8 @@ impl FolderRow {
 
     /// Number of copies that are known to be complete, this device and replicas included.
     pub fn copies(&self) -> u32 {
-        let all = self.members.iter().map(|holder| self.copy_on(holder)).chain([self.own_copy()]);
+        let others = self.members.iter().filter(|holder| holder.is_second_copy());
+        let all = others.map(|holder| self.copy_on(holder)).chain([self.own_copy()]);
         all.filter(|copy| copy.reason().is_none()).count() as u32
     }
 
@@ -171,7 +181,9 @@ impl FolderRow {
         reasons.extend((self.wanted > 0).then_some(Reason::Wanted(self.wanted as u64)));
         for holder in &self.members {
             let is_named = chosen.contains(&holder.id);
-            let is_chosen = is_named || chosen.is_empty();
+            // A disk is usually away. Files that then have no other copy still hold the wait up.
+            let is_away = holder.disk().is_some_and(|disk| disk.attachment.is_none());
+            let is_chosen = is_named || chosen.is_empty() && !is_away;
             // A file that is saved all the time must not make the wait endless.
             if !holder.observed.has_flushed && (is_chosen || holder.presence == Presence::Online) {
                 reasons.extend(unsent_saves(holder));
@@ -213,7 +225,9 @@ impl FolderRow {
 
     /// Whether the files that are only here may get another copy without the user.
     pub fn may_get_copies(&self) -> bool {
-        let takes_all = |one: &MemberStatus| one.presence == Presence::Online && !one.partial;
+        let takes_all = |one: &MemberStatus| {
+            one.presence == Presence::Online && !one.partial && one.is_second_copy()
+        };
         self.safety.excluded == 0 && !self.receive_only && self.members.iter().any(takes_all)
     }
 

@@ -52,6 +52,10 @@ impl Folder {
                 turn.answer(job, Ok(Answer::Done(count)));
             }
             Command::Versions(path) => self.begin_job(job, path, None, turn),
+            Command::Find(path, search) => {
+                self.await_members(Urgency::Job, turn);
+                self.restores.begin_search(job, path, search, turn.now);
+            }
             Command::Restore(path, options) => self.begin_job(job, path, Some(options), turn),
             Command::Rescan { .. } | Command::Confirm | Command::Revert => {
                 self.replicas.hurry();

@@ -128,6 +128,7 @@ impl Folder {
         self.puller.wants.offer_reverts(Holder::Member(peer));
         self.name_writers(peer, turn);
         self.tell_gitignore(peer, turn);
+        self.tell_disks(peer, turn);
         self.removals.compare(self.id, peer, false, turn);
     }
 
@@ -145,6 +146,7 @@ impl Folder {
             // The list may have been lost, and a member with a `Read` key ignores writers that nobody has named.
             self.name_writers(*peer, turn);
             self.tell_gitignore(*peer, turn);
+            self.tell_disks(*peer, turn);
             self.removals.compare(self.id, *peer, true, turn);
             self.alerts.tell(self.id, *peer, turn);
         } else {

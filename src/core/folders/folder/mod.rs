@@ -1,8 +1,8 @@
 //! One folder: its index, its members, and the work between the two and the disk.
 //!
 //! A [`Folder`] takes the events, asks its parts, and does what they decide: in `scanning`,
-//! `publishing`, `pulling`, `members`, `access`, `replicating` and `commands`. The parts own their
-//! state, and read the rest through a [`FolderView`]. [`Status`] describes the whole.
+//! `publishing`, `pulling`, `members`, `access`, `replicating`, `disks` and `commands`. The parts
+//! own their state, and read the rest through a [`FolderView`]. [`Status`] describes the whole.
 //!
 //! - [`Publisher`] decides about local changes, and [`Puller`] about those of the members.
 //! - [`Contacts`] decides when a member needs a link.
@@ -25,6 +25,7 @@ mod conflicts;
 mod contacts;
 mod copies;
 mod damage;
+mod disks;
 mod exclusions;
 mod explaining;
 mod following;
@@ -491,7 +492,7 @@ impl Folder {
         self.removals.save_to(&mut state);
         self.exclusions.save_to(&mut state);
         self.inclusions.save_to(&mut state);
-        self.copies.save_to(&mut state, &view!(self), turn.unix_ms);
+        self.copies.save_to(&mut state, &view!(self), &self.replicas, turn.unix_ms);
         turn.out.push(Effect::SaveState { folder: self.id, state });
     }
 

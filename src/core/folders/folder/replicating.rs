@@ -71,6 +71,9 @@ impl Folder {
         if self.attributes.want(!self.replicas.ids().is_empty() && self.view().writes()) {
             self.schedule.rescan_now(false, turn.now);
         }
+        for (id, disk) in self.replicas.disks.clone() {
+            self.on_replica(&id, turn, |replica, _, turn| replica.follow_disk(disk, turn));
+        }
         for id in self.replicas.ids() {
             if self.on_replica(&id, turn, Replica::follow_network) == Some(true) {
                 self.disconnect_replica(&id, turn);

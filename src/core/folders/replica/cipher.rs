@@ -1,11 +1,11 @@
 //! Names and encrypts what a replica stores: zstd, Padmé padding, then XChaCha20-Poly1305 with a random nonce.
 
-use chacha20::ChaCha20Rng;
+use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
+use bytes::Bytes;
 use chacha20::rand_core::{Rng, SeedableRng};
-use chacha20poly1305::XChaCha20Poly1305;
-use chacha20poly1305::aead::{Aead, KeyInit, Payload};
+use chacha20::{ChaCha20Rng, R20, hchacha};
 use hkdf::Hkdf;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use kith_base::wire::compression::looks_compressible;
 use kith_mesh::record::domain_separated;
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,8 @@ pub const SEALED_BYTES_MAX: usize = 17 << 20;
 const NONCE_BYTES: usize = 24;
 /// Length of the two numbers before the data: its plain length and its stored length.
 const LENGTHS_BYTES: usize = 8;
-const ZSTD_LEVEL: i32 = 6;
+/// For a line, where each byte takes time, and for a disk, where the compression does.
+const ZSTD_LEVELS: [i32; 2] = [6, 3];
 /// The first byte of the associated data. Records of all formats share their objects.
 const SEALING: u8 = 1;
 
@@ -71,7 +72,7 @@ pub struct Cipher {
     folder: FolderId,
     naming: Hmac<Sha256>,
     cutting: Hmac<Sha256>,
-    aead: XChaCha20Poly1305,
+    encryption: [u8; 32],
     is_chunked: bool,
 }
 
@@ -86,7 +87,7 @@ impl Cipher {
             folder,
             naming: mac("replica-naming"),
             cutting: mac("replica-cutting"),
-            aead: XChaCha20Poly1305::new(&derive::<32>(&key.0, "replica-encryption").into()),
+            encryption: derive(&key.0, "replica-encryption"),
             is_chunked: false,
         }
     }
@@ -122,8 +123,18 @@ impl Cipher {
         self.name(kind, &content.hash)
     }
 
-    fn associated(&self, context: &[u8]) -> Vec<u8> {
-        [&[SEALING][..], &self.folder.0, context].concat()
+    fn associated(&self, context: &[u8]) -> Aad<Vec<u8>> {
+        Aad::from([&[SEALING][..], &self.folder.0, context].concat())
+    }
+
+    /// The key and nonce of ChaCha20-Poly1305 that an XChaCha20 nonce stands for. aws-lc lacks only
+    /// this step, and is twice as fast as the crate that has both.
+    fn extend(&self, nonce: &[u8; NONCE_BYTES]) -> (LessSafeKey, Nonce) {
+        let (first, last) = nonce.split_first_chunk::<16>().expect("24 bytes");
+        let key = hchacha::<R20>(&self.encryption.into(), &(*first).into());
+        let key = UnboundKey::new(&CHACHA20_POLY1305, &key).expect("32 bytes");
+        let nonce = Nonce::try_assume_unique_for_key(&[&[0; 4], last].concat()).expect("12 bytes");
+        (LessSafeKey::new(key), nonce)
     }
 }
 
@@ -136,7 +147,12 @@ pub struct Sealer {
 impl Sealer {
     /// `seed` must be secret and random, because nonces and keys come from it.
     pub fn new(seed: [u8; 32]) -> Sealer {
-        let zstd = Compressor::new(ZSTD_LEVEL).expect("the level is valid");
+        Sealer::for_replica(seed, false)
+    }
+
+    /// The same, with the compression that suits a replica.
+    pub(super) fn for_replica(seed: [u8; 32], is_local: bool) -> Sealer {
+        let zstd = Compressor::new(ZSTD_LEVELS[usize::from(is_local)]).expect("the level is valid");
         Sealer { rng: ChaCha20Rng::from_seed(seed), zstd }
     }
 
@@ -152,16 +168,19 @@ impl Sealer {
         let compressed =
             looks_compressible(plain).then(|| self.zstd.compress(plain).ok()).flatten();
         let data = compressed.as_deref().filter(|data| data.len() < plain.len()).unwrap_or(plain);
-        let length = padded(LENGTHS_BYTES + data.len());
-        let mut text = Vec::with_capacity(length);
-        text.extend((plain.len() as u32).to_be_bytes());
-        text.extend((data.len() as u32).to_be_bytes());
-        text.extend_from_slice(data);
-        text.resize(length, 0);
+        let length = NONCE_BYTES + padded(LENGTHS_BYTES + data.len());
         let nonce: [u8; NONCE_BYTES] = self.random();
-        let payload = Payload { msg: &text, aad: &cipher.associated(context) };
-        let sealed = cipher.aead.encrypt(&nonce.into(), payload).expect("the text is short enough");
-        [&nonce[..], &sealed].concat()
+        let mut sealed = Vec::with_capacity(length + CHACHA20_POLY1305.tag_len());
+        sealed.extend(nonce);
+        sealed.extend((plain.len() as u32).to_be_bytes());
+        sealed.extend((data.len() as u32).to_be_bytes());
+        sealed.extend_from_slice(data);
+        sealed.resize(length, 0);
+        let (key, nonce) = cipher.extend(&nonce);
+        let text = &mut sealed[NONCE_BYTES..];
+        let tag = key.seal_in_place_separate_tag(nonce, cipher.associated(context), text);
+        sealed.extend_from_slice(tag.expect("the text is short enough").as_ref());
+        sealed
     }
 }
 
@@ -170,19 +189,21 @@ pub struct Unsealer(Decompressor<'static>);
 
 impl Unsealer {
     /// Reverses [`Sealer::seal`]. None if the key or the context differs, or the bytes were changed.
-    pub fn open(&mut self, cipher: &Cipher, context: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
-        let (nonce, msg) = sealed.split_first_chunk::<NONCE_BYTES>()?;
-        let payload = Payload { msg, aad: &cipher.associated(context) };
-        let text = cipher.aead.decrypt(nonce.into(), payload).ok()?;
+    pub fn open(&mut self, cipher: &Cipher, context: &[u8], sealed: &[u8]) -> Option<Bytes> {
+        let (nonce, rest) = sealed.split_first_chunk::<NONCE_BYTES>()?;
+        let (key, nonce) = cipher.extend(nonce);
+        let mut text = rest.to_vec();
+        let opened = key.open_in_place(nonce, cipher.associated(context), &mut text).ok()?.len();
+        let text = Bytes::from(text).slice(..opened);
         let (plain, rest) = text.split_first_chunk()?;
         let (stored, rest) = rest.split_first_chunk()?;
         let length = u32::from_be_bytes(*plain) as usize;
         let data = rest.get(..u32::from_be_bytes(*stored) as usize)?;
         if data.len() == length {
-            return Some(data.to_vec());
+            return Some(text.slice_ref(data));
         }
         let plain = self.0.decompress(data, length.min(PLAIN_BYTES_MAX)).ok()?;
-        (plain.len() == length).then_some(plain)
+        (plain.len() == length).then(|| plain.into())
     }
 }
 

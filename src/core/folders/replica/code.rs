@@ -23,10 +23,14 @@ pub(super) fn anchor_of(writers: &PublicKey) -> Anchor {
     *Sha256::digest(writers).first_chunk().expect("32 bytes")
 }
 
-/// A random secret, then the anchor of the folder.
 #[derive(Clone, Copy, PartialEq, Eq, derive_more::Debug)]
 #[debug("RecoveryCode")]
-pub struct RecoveryCode([u8; 32]);
+pub struct RecoveryCode {
+    /// A random secret, then the anchor of the folder for which it was made.
+    bytes: [u8; 32],
+    /// The anchor of the folder for which it is used. On a disk, one code serves several.
+    anchor: Anchor,
+}
 
 /// Why a text is not a recovery code. The text is secret, so it is not repeated.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -48,12 +52,26 @@ impl RecoveryCode {
     /// A code for the folder with this `Write` key.
     pub fn new(key: &FolderKey, mut random: [u8; 32]) -> RecoveryCode {
         random[16..].copy_from_slice(&anchor_of(&SecretKey::of_folder(key).public()));
-        RecoveryCode(random)
+        RecoveryCode::from_bytes(random)
+    }
+
+    fn from_bytes(bytes: [u8; 32]) -> RecoveryCode {
+        RecoveryCode { bytes, anchor: *bytes.last_chunk().expect("32 bytes") }
+    }
+
+    /// The code for the folder with these writers. The caller must know that they are genuine.
+    pub(super) fn anchored(self, writers: &PublicKey) -> RecoveryCode {
+        RecoveryCode { anchor: anchor_of(writers), ..self }
+    }
+
+    /// The key with which it vouches for the folders on a disk.
+    pub(super) fn vouching_key(&self) -> [u8; 32] {
+        derive(&self.bytes, "replica-vouching")
     }
 
     /// The key to which members seal the storage keys.
     pub fn key(&self) -> SecretKey {
-        SecretKey::from_seed(&derive(&self.0, "replica-recovery"))
+        SecretKey::from_seed(&derive(&self.bytes, "replica-recovery"))
     }
 
     /// Whether both are codes of one folder.
@@ -62,11 +80,11 @@ impl RecoveryCode {
     }
 
     pub(super) fn anchor(&self) -> Anchor {
-        *self.0.last_chunk().expect("32 bytes")
+        self.anchor
     }
 
     fn with_checksum(&self) -> Vec<u8> {
-        [&self.0, &Sha256::digest(self.0)[..CHECK_BYTES]].concat()
+        [&self.bytes, &Sha256::digest(self.bytes)[..CHECK_BYTES]].concat()
     }
 }
 
@@ -91,7 +109,7 @@ impl FromStr for RecoveryCode {
         }
         let rest = rest.replace('0', "o").replace('1', "l").to_ascii_uppercase();
         let bytes = BASE32_NOPAD.decode(rest.as_bytes()).map_err(|_| BadCode::Mistyped)?;
-        let code = bytes.first_chunk().copied().map(RecoveryCode);
+        let code = bytes.first_chunk().copied().map(RecoveryCode::from_bytes);
         code.filter(|code| code.with_checksum() == bytes).ok_or(BadCode::Mistyped)
     }
 }

@@ -253,7 +253,7 @@ impl<'a> Objects<'a> {
                 }
                 let found = sealed.next().flatten().zip(download.ciphers.get(&one.key));
                 let (sealed, cipher) = found.ok_or(Flaw::Missing)?;
-                self.unsealer.open(cipher, &one.name, &sealed).map(Bytes::from).ok_or(Flaw::Forged)
+                self.unsealer.open(cipher, &one.name, &sealed).ok_or(Flaw::Forged)
             };
             self.first += self.arrived.len();
             self.arrived = bundle.iter().map(open).collect();

@@ -205,42 +205,39 @@ impl Host {
         let is_durable = matches!(&self.saved, FoundContents::Read(saved, _) if saved.head == self.contents.head);
         let writes = right.writes() && matches!(request, Put(_) | Append(_) | Scrub(_) | Refill(_))
             || right != Right::Recover && (self.failed || !is_durable);
-        let answer =
-            self.refresh(writes).and_then(|()| match (request, right) {
-                (ReplicaRequest::Summary, _) => {
-                    if self.state.missing > 0 {
-                        self.reload(false)?;
-                    }
-                    let summary = self.summary(unix_ms)?;
-                    self.fullness.told(summary.room);
-                    Ok(ReplicaResponse::Summary(summary))
+        let answer = self.refresh(writes).and_then(|()| match (request, right) {
+            (ReplicaRequest::Summary, _) => {
+                if self.state.missing > 0 {
+                    self.reload(false)?;
                 }
-                (ReplicaRequest::Records { from, only_keys }, _) => {
-                    Ok(self.records(from, only_keys))
+                let summary = self.summary(unix_ms)?;
+                self.fullness.told(summary.room);
+                Ok(ReplicaResponse::Summary(summary))
+            }
+            (ReplicaRequest::Records { from, only_keys }, _) => Ok(self.records(from, only_keys)),
+            (ReplicaRequest::Has(names), _) => Ok(ReplicaResponse::Has(self.has(&names))),
+            (ReplicaRequest::Get(names), _) => self.get(&names),
+            (_, Right::Recover | Right::Read) => Err(Denial::NoAccess),
+            // A member has left out a file that does not fit.
+            (Put(objects), _) if objects.is_empty() => {
+                self.fullness.left_out(self.room()?, self.state.age_s);
+                Ok(ReplicaResponse::Stored)
+            }
+            (Put(objects), _) => self.put(&objects),
+            (Refill(dated), _) => self.refill(&dated),
+            (Scrub(from), _) => {
+                self.write(|host| host.scrub(from, unix_ms)).map(ReplicaResponse::Scrubbed)
+            }
+            (Append(record), Right::Write { writers, device }) => {
+                let is_own = record.header.writers == writers
+                    && NodeId::of_key(&record.header.device) == device;
+                if is_own && record.is_valid() {
+                    self.append(*record, unix_ms)
+                } else {
+                    Err(Denial::Invalid)
                 }
-                (ReplicaRequest::Has(names), _) => Ok(ReplicaResponse::Has(self.has(&names))),
-                (ReplicaRequest::Get(names), _) => self.get(&names),
-                (_, Right::Recover | Right::Read) => Err(Denial::NoAccess),
-                // A member has left out a file that does not fit.
-                (Put(objects), _) if objects.is_empty() => {
-                    self.fullness.left_out(self.room()?, self.state.age_s);
-                    Ok(ReplicaResponse::Stored)
-                }
-                (Put(objects), _) => self.put(&objects),
-                (Refill(dated), _) => self.refill(&dated),
-                (Scrub(from), _) => {
-                    self.write(|host| host.scrub(from, unix_ms)).map(ReplicaResponse::Scrubbed)
-                }
-                (Append(record), Right::Write { writers, device }) => {
-                    let is_own = record.header.writers == writers
-                        && NodeId::of_key(&record.header.device) == device;
-                    if is_own && record.is_valid() {
-                        self.append(*record, unix_ms)
-                    } else {
-                        Err(Denial::Invalid)
-                    }
-                }
-            });
+            }
+        });
         if matches!(answer, Err(Denial::Full)) {
             self.fullness.refused(self.room().unwrap_or(0), self.state.age_s);
         }
@@ -274,7 +271,8 @@ impl Host {
         HostReport { grace_s: self.contents.grace_s(self.state.age_s), ..self.upkeep.report }
     }
 
-    fn bytes(&self) -> u64 {
+    /// The size of its packs and their parity.
+    pub fn bytes(&self) -> u64 {
         self.stock.data.bytes() + self.stock.log.bytes() + self.stock.keys.bytes()
     }
 
@@ -335,7 +333,7 @@ impl Host {
                     name: *name,
                     age_s: self.state.age_s,
                     children: children.to_vec(),
-                    data: sealed.to_vec(),
+                    data: &sealed[..],
                 });
             }
         }

@@ -12,38 +12,51 @@ const MAGIC: [u8; 4] = *b"kri1";
 pub const ITEM_HEADER_BYTES: usize = 48;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PackItem {
+pub struct PackItem<Data = Vec<u8>> {
     pub name: ObjectName,
     /// The replica's running time when it arrived, seconds.
     pub age_s: u32,
     /// The items that it needs.
     pub children: Vec<ObjectName>,
-    pub data: Vec<u8>,
+    pub data: Data,
 }
 
-impl PackItem {
+impl<Data: AsRef<[u8]>> PackItem<Data> {
     /// Its length in a pack.
     pub fn bytes(&self) -> u64 {
-        (ITEM_HEADER_BYTES + size_of_val(&*self.children) + self.data.len()) as u64
+        (ITEM_HEADER_BYTES + size_of_val(&*self.children) + self.data.as_ref().len()) as u64
     }
 
     /// Appends it to the bytes of a pack.
     pub fn write(&self, pack: &mut Vec<u8>) {
-        let start = pack.len();
-        let payload = [self.children.as_flattened(), &self.data].concat();
+        let (start, data) = (pack.len(), self.data.as_ref());
+        pack.reserve(self.bytes() as usize);
         pack.extend(MAGIC);
         pack.extend(self.name);
-        for number in [self.age_s, self.children.len() as u32, self.data.len() as u32] {
+        for number in [self.age_s, self.children.len() as u32, data.len() as u32] {
             pack.extend(number.to_be_bytes());
         }
-        pack.extend(xxh3_64(&payload).to_be_bytes());
-        pack.extend(xxh3_64(&pack[start..]).to_be_bytes());
-        pack.extend_from_slice(&payload);
+        // The two checksums are filled in once the payload is in one place.
+        pack.resize(start + ITEM_HEADER_BYTES, 0);
+        pack.extend_from_slice(self.children.as_flattened());
+        pack.extend_from_slice(data);
+        let (header, payload) = pack[start..].split_at_mut(ITEM_HEADER_BYTES);
+        let (fields, sum) = header.split_last_chunk_mut().expect("a header");
+        *fields.last_chunk_mut().expect("a header") = xxh3_64(payload).to_be_bytes();
+        *sum = xxh3_64(fields).to_be_bytes();
     }
+}
 
+impl PackItem {
     /// Reads the item at the start of these bytes. If it is damaged, returns how many bytes to
     /// skip: more than there are if it is cut short.
     pub fn read(bytes: &[u8]) -> Result<PackItem, usize> {
+        let PackItem { name, age_s, children, data } = PackItem::view(bytes)?;
+        Ok(PackItem { name, age_s, children, data: data.to_vec() })
+    }
+
+    /// The same without a copy of its data.
+    pub(super) fn view(bytes: &[u8]) -> Result<PackItem<&[u8]>, usize> {
         let (header, rest) = bytes.split_at_checked(ITEM_HEADER_BYTES).ok_or(ITEM_HEADER_BYTES)?;
         let fields =
             header.starts_with(&MAGIC).then(|| checked(header)).flatten().ok_or(1_usize)?;
@@ -56,7 +69,7 @@ impl PackItem {
         }
         let name = fields[4..20].try_into().expect("16 bytes");
         let (children, data) = payload.split_at(names);
-        Ok(PackItem { name, age_s, children: children.as_chunks().0.to_vec(), data: data.to_vec() })
+        Ok(PackItem { name, age_s, children: children.as_chunks().0.to_vec(), data })
     }
 }
 
@@ -101,7 +114,7 @@ impl Location {
         self.offset as usize..(self.offset as usize).saturating_add(self.bytes as usize)
     }
 
-    pub fn of(item: &PackItem, pack: u32, offset: u64) -> Location {
+    pub fn of(item: &PackItem<impl AsRef<[u8]>>, pack: u32, offset: u64) -> Location {
         let has_children = !item.children.is_empty();
         Location {
             pack,

@@ -194,6 +194,7 @@ impl ReplicaJob {
         let recent = files.recent().unwrap_or(&empty);
         match &self.task {
             Task::Read { from, seen, with_history, audits, code } => {
+                let code = code.map(|code| code.anchored(&self.listed.writers));
                 match code.map(|code| Archive::open(replica, &code)) {
                     Some(Ok(archive)) => ciphers.keyring.keys.extend(archive.keys()),
                     Some(Err(RecoveryError::Replica(error))) => return Err(error),
@@ -205,8 +206,8 @@ impl ReplicaJob {
             }
             Task::Append(draft) => self.append(replica, log, draft, device, Sealer::new(seed)),
             Task::Upload(wanted) => {
-                Upload::run(replica, ciphers, (files, recent), Sealer::new(seed), wanted)
-                    .map(Done::Uploaded)
+                let sealer = Sealer::for_replica(seed, replica.is_local());
+                Upload::run(replica, ciphers, (files, recent), sealer, wanted).map(Done::Uploaded)
             }
             Task::Fetch { parts, .. } => fetch(Download { replica, ciphers, files, recent }, parts),
             // Only what the replica sends now says something about it.

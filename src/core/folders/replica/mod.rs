@@ -9,18 +9,22 @@
 //!   that, and deletes only with a `census`.
 //! - A member: `folder::replicas` decides, and each [`job`] is one conversation, with `log`, `upload`, `download` and
 //!   `history`. [`archive`] and [`recovery`] read a replica without being a member.
+//! - A replica on a [`disk`] of this device has the same host. Its [`charter`] takes the place of
+//!   the member list.
 //!
 //! Jobs and the host block, but only on traits, so the simulator runs them as they are.
 
 pub mod archive;
 pub(super) mod attribute_history;
 mod census;
+pub mod charter;
 mod chunks;
 pub mod cipher;
 pub mod code;
 mod contents;
 mod cutting;
 pub mod dating;
+pub mod disk;
 mod download;
 mod fullness;
 mod history;

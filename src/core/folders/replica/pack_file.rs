@@ -46,7 +46,7 @@ impl Scan {
         let mut offset = 0;
         let mut at_end = false;
         while offset < bytes.len() {
-            let item = PackItem::read(&bytes[offset..]);
+            let item = PackItem::view(&bytes[offset..]);
             items.extend(
                 item.iter().map(|item| (item.name, Location::of(item, pack, offset as u64))),
             );

@@ -243,7 +243,7 @@ impl Packs {
     }
 
     /// Adds items, which replace those of the same names. After an error, the packs must be opened again.
-    pub fn add(&mut self, mut items: &[PackItem]) -> Result<(), Denial> {
+    pub fn add(&mut self, mut items: &[PackItem<impl AsRef<[u8]>>]) -> Result<(), Denial> {
         while !items.is_empty() {
             items = &items[self.fill(items)?..];
         }
@@ -251,7 +251,7 @@ impl Packs {
     }
 
     /// Adds items until one pack is full. Returns their number, which is at least one.
-    fn fill(&mut self, items: &[PackItem]) -> Result<usize, Denial> {
+    fn fill(&mut self, items: &[PackItem<impl AsRef<[u8]>>]) -> Result<usize, Denial> {
         if self.open.as_ref().is_some_and(|open| self.flawed.contains_key(&open.number)) {
             self.sync()?;
             self.open = None;
@@ -343,7 +343,7 @@ impl Packs {
         let mut listed = Vec::from_iter(self.items.iter().filter(|(_, at)| at.pack == number));
         listed.sort_by_key(|(_, at)| at.offset);
         let items = listed.into_iter().map(|(name, at)| {
-            PackItem::read(scan.bytes.get(at.range())?).ok().filter(|item| item.name == *name)
+            PackItem::view(scan.bytes.get(at.range())?).ok().filter(|item| item.name == *name)
         });
         let Some(items) = items.collect::<Option<Vec<_>>>() else { return Ok(()) };
         self.open.take_if(|open| open.number == number);

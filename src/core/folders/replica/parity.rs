@@ -2,8 +2,6 @@
 
 use std::ops::Range;
 
-use reed_solomon_simd::engine::Naive;
-use reed_solomon_simd::rate::{HighRateEncoder, RateEncoder};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::item::{checked, with_checksum};
@@ -24,20 +22,14 @@ pub fn file_bytes(pack: u64) -> u64 {
     pack / STRIPE as u64 * ENTRY as u64 + if rest > 0 { entry_bytes(rest) as u64 } else { 0 }
 }
 
-/// The one Reed-Solomon recovery shard of these sectors. It equals their exclusive or, so it also
-/// rebuilds a sector from all others. The naive engine saves 8 MiB of tables.
+/// The exclusive or of these sectors, each padded with zeros. It also rebuilds a sector from all
+/// others.
 fn combined(sectors: &[&[u8]]) -> Vec<u8> {
-    let encoded = HighRateEncoder::new(sectors.len(), 1, SECTOR, Naive::new(), None).and_then(
-        |mut encoder| {
-            for sector in sectors {
-                let mut padded = [0; SECTOR];
-                padded[..sector.len()].copy_from_slice(sector);
-                encoder.add_original_shard(padded)?;
-            }
-            Ok(encoder.encode()?.recovery_iter().flatten().copied().collect())
-        },
-    );
-    encoded.expect("a stripe has 1 to 64 sectors")
+    let mut all = vec![0; SECTOR];
+    for sector in sectors {
+        all.iter_mut().zip(*sector).for_each(|(sum, byte)| *sum ^= byte);
+    }
+    all
 }
 
 /// The parity of these bytes, which begin a stripe.

@@ -248,6 +248,11 @@ pub trait ReplicaConversation {
     fn send(&mut self, request: ReplicaRequest) -> Result<(), ReplicaError>;
     /// Waits for the next answer.
     fn receive(&mut self) -> Result<ReplicaResponse, ReplicaError>;
+
+    /// Whether the replica is a directory of this machine.
+    fn is_local(&self) -> bool {
+        false
+    }
 }
 
 impl ReplicaResponse {

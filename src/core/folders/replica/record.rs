@@ -185,7 +185,7 @@ impl LogRecord {
 
     /// Decrypts the body. None if that fails, or a change is invalid.
     pub fn open(&self, cipher: &Cipher, unsealer: &mut Unsealer) -> Option<RecordContent> {
-        let mut plain = unsealer.open(cipher, &encode(&self.header), &self.body)?;
+        let mut plain = Vec::from(unsealer.open(cipher, &encode(&self.header), &self.body)?);
         if self.header.format == 1 {
             plain.extend(encode(&(None::<Recorder>, Vec::<AttributeChange>::new())));
         }

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::code::RecoveryCode;
+use super::disk::Disk;
 use super::keys::PublicKey;
 use super::protocol::{Denial, ReplicaError, ReplicaSummary};
 use super::record::LogHead;
@@ -48,8 +49,10 @@ pub enum Incident {
 /// The status of a replica, beyond what it has in common with members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaStatus {
-    /// Its name on the member list.
+    /// Its name on the member list, or that of its disk.
     pub name: String,
+    /// Present if it is a directory of this device.
+    pub disk: Option<Disk>,
     /// What it last said.
     pub summary: Option<ReplicaSummary>,
     /// When it was last verified, Unix milliseconds.

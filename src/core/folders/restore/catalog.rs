@@ -8,6 +8,7 @@ use kith_pieces::names::check_path;
 use super::snapshot::Snapshot;
 use super::{FileVersion, FolderRefusal, LISTED_MAX, Timelines, Versions};
 use crate::Holder;
+use crate::browsing::search::Search;
 use crate::entry::Entry;
 use crate::history::{Fate, HistoryRecord, ListedRecord};
 use crate::index::{FolderPath, Index, Row, Seen, is_within};
@@ -265,21 +266,8 @@ impl Catalog {
     /// The listing for `folder versions`. A file without earlier versions is listed only if it was asked for by name.
     pub fn versions(&self, scope: &FolderPath, index: &Index, unasked: Vec<NodeId>) -> Versions {
         let own = Some(scope).filter(|scope| !self.paths.contains_key(*scope));
-        let all = own.into_iter().chain(self.paths.keys()).flat_map(|path| {
-            let row = index.get(path);
-            let row = row.as_ref();
-            let current = row
-                .filter(|row| row.kind().has_content())
-                .map(|row| describe_current(path, row))
-                .or_else(|| self.elsewhere.get(path).cloned());
-            let earlier = self
-                .numbered(path, row)
-                .map(|(number, candidate)| candidate.describe(path, number));
-            Vec::from_iter(current.into_iter().chain(earlier))
-        });
-        let mut versions: Vec<FileVersion> = all.take(LISTED_MAX + 1).collect();
-        let more = versions.len() > LISTED_MAX;
-        versions.truncate(LISTED_MAX);
+        let paths = own.into_iter().chain(self.paths.keys());
+        let all = paths.flat_map(|path| self.versions_of(path, index, usize::MAX));
         let mut timelines = self.timelines.clone();
         if let Some(row) = index.get(scope) {
             let seen = row.seen();
@@ -289,8 +277,45 @@ impl Catalog {
                 HistoryRecord { seen, by, since_ms: 0, until_ms: 0, fate: Fate::Current },
             );
         }
-        Versions { versions, more, unasked, timelines }
+        Versions { timelines, ..first_of(all, unasked) }
     }
+
+    /// The listing for `folder find`: each file's current version, and its last earlier one. The
+    /// catalog must have only paths that the search finds.
+    pub fn found(
+        &self,
+        scope: &str,
+        search: &Search,
+        index: &Index,
+        unasked: Vec<NodeId>,
+    ) -> Versions {
+        let present = index.starting_with(scope).filter(|(path, row)| {
+            is_within(path, scope) && row.kind().has_content() && search.finds(path)
+        });
+        let mut paths = BTreeSet::from_iter(present.take(LISTED_MAX + 1).map(|(path, _)| path));
+        paths.extend(self.paths.keys().chain(self.elsewhere.keys()).cloned());
+        first_of(paths.iter().flat_map(|path| self.versions_of(path, index, 1)), unasked)
+    }
+
+    /// The current version of a path, and at most so many earlier ones.
+    fn versions_of(&self, path: &str, index: &Index, earlier_max: usize) -> Vec<FileVersion> {
+        let row = index.get(path);
+        let row = row.as_ref();
+        let current = row
+            .filter(|row| row.kind().has_content())
+            .map(|row| describe_current(path, row))
+            .or_else(|| self.elsewhere.get(path).cloned());
+        let earlier =
+            self.numbered(path, row).map(|(number, candidate)| candidate.describe(path, number));
+        Vec::from_iter(current.into_iter().chain(earlier.take(earlier_max)))
+    }
+}
+
+fn first_of(all: impl Iterator<Item = FileVersion>, unasked: Vec<NodeId>) -> Versions {
+    let mut versions: Vec<FileVersion> = all.take(LISTED_MAX + 1).collect();
+    let more = versions.len() > LISTED_MAX;
+    versions.truncate(LISTED_MAX);
+    Versions { versions, more, unasked, timelines: Timelines::default() }
 }
 
 /// The version that is on this disk.

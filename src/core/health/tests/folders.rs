@@ -1,8 +1,12 @@
 //! Second copies and backups.
 
+use kith_folders::FolderRow;
+use kith_folders::replica::disk::Disk;
 use kith_folders::replica::protocol::Denial;
 use kith_folders::replica::status::{ReplicaStatus, ReplicaTrouble};
 use kith_folders::safety::Backup;
+use kith_folders::status::MemberStatus;
+use kith_mesh::access::ReplicaKeys;
 
 use super::*;
 
@@ -23,6 +27,7 @@ fn as_replica(mut world: World) -> World {
     row.safety.backups = vec![Backup { replica: NAS, confirmed_ms: None, since_ms: world.now_ms }];
     row.members[0].presence = Presence::Offline;
     row.members[0].replica = Some(ReplicaStatus {
+        disk: None,
         name: "nas".into(),
         summary: None,
         verified_ms: None,
@@ -192,5 +197,59 @@ fn each_problem_of_a_folder_carries_its_own_remedy() {
         let source = crate::Source::Folder(world.laptop.folder.row.folder, problem);
         let listed = list.iter().find(|listed| listed.finding.source == source).unwrap();
         assert_eq!(listed.finding.remedy.split(';').find(|step| !step.is_empty()), remedy);
+    }
+}
+
+/// The laptop's only other holders are disks that are away, one for each of these ages.
+fn with_disks(days_behind: &[u64]) -> World {
+    let mut world = as_replica(World::new());
+    let row = &mut world.laptop.folder.row;
+    let member = row.members.remove(0);
+    row.safety.backups.clear();
+    for (number, days) in days_behind.iter().enumerate() {
+        let mut disk = MemberStatus { id: NodeId([90 + number as u8; 32]), ..member.clone() };
+        disk.replica.as_mut().unwrap().disk = Some(Disk {
+            path: "/media/usb".into(),
+            name: format!("disk {number}"),
+            keys: ReplicaKeys { writers: [0; 32], readers: [0; 32], recovery: [0; 32] },
+            made_by: NAS,
+            attachment: None,
+            is_beside: false,
+            hint: Some(Text::first_of("kith/a")),
+            is_busy: false,
+        });
+        let since_ms = world.now_ms - days * DAY_MS;
+        row.safety.backups.push(Backup { replica: disk.id, confirmed_ms: None, since_ms });
+        row.members.push(disk);
+    }
+    world
+}
+
+#[test]
+fn disks_that_take_turns_are_overdue_only_together() {
+    for (days_behind, is_overdue) in
+        [(&[1][..], false), (&[4], true), (&[30, 1], false), (&[30, 4], true)]
+    {
+        let mut world = with_disks(days_behind);
+        world.run(200);
+        let remedies = Vec::from_iter(world.list().iter().map(|one| one.finding.remedy));
+        assert_eq!(remedies, Vec::from_iter(is_overdue.then_some("plug that disk in")));
+    }
+}
+
+#[test]
+fn a_visit_is_finished_when_all_folders_are_done_with_the_disk() {
+    let row = |attachment, backlog| {
+        let mut row = with_disks(&[0]).laptop.folder.row;
+        (row.scanned, row.scanning) = (true, false);
+        (row.members[0].presence, row.members[0].backlog) = (Presence::Online, Some(backlog));
+        row.members[0].replica.as_mut().unwrap().disk.as_mut().unwrap().attachment = attachment;
+        row
+    };
+    let finished = |rows: &[FolderRow]| crate::finished_visits(rows.iter());
+    assert_eq!(finished(&[row(Some(1), 0), row(Some(1), 0)]).len(), 1);
+    assert_ne!(finished(&[row(Some(1), 0)]), finished(&[row(Some(3), 0)]));
+    for rows in [[row(Some(1), 0), row(Some(1), 2)], [row(Some(0), 0), row(None, 0)]] {
+        assert!(finished(&rows).is_empty());
     }
 }

@@ -45,6 +45,7 @@ fn browsing_frames_keep_their_bytes() {
             ("held", reply(Reply::Copies(list([Held::Copy, Held::Nothing])))),
             ("size", FolderFrame::OfferSize { folder, size }),
             ("gitignore", FolderFrame::Gitignore { folder, choice }),
+            ("disks", FolderFrame::Disks { folder, hints: list([text("kith/a-01020304")]) }),
         ],
     );
 }

@@ -155,7 +155,7 @@ fn the_stored_format_of_a_replica_keeps_its_bytes() {
         "replica-sealed",
         &[("short", b"piece".to_vec())],
         |plain| Sealer::new([5; 32]).seal(&cipher(), &NAME, plain),
-        |sealed| Unsealer::default().open(&cipher(), &NAME, sealed).unwrap(),
+        |sealed| Unsealer::default().open(&cipher(), &NAME, sealed).unwrap().into(),
     );
     let item =
         PackItem { name: NAME, age_s: 300, children: vec![[0x0c; 16]], data: b"sealed".into() };

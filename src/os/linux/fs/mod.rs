@@ -6,6 +6,7 @@ pub(crate) mod file_system;
 pub(crate) mod inode;
 pub(crate) mod lease;
 pub(crate) mod meta;
+pub(crate) mod mounts;
 pub(crate) mod name;
 pub(crate) mod watch;
 

@@ -13,6 +13,7 @@ pub(crate) mod file;
 pub(crate) mod inode;
 pub(crate) mod lease;
 pub(crate) mod meta;
+pub(crate) mod mounts;
 mod open;
 pub(crate) mod ownership;
 pub(crate) mod path;

@@ -153,10 +153,12 @@ fn named_state_is_saved_and_may_lack_fields_or_have_unknown_ones() {
         gitignore: GitignoreChoice { at_ms: 5, applies: true },
         plain_replicas: [kith_mesh::NodeId([7; 32])].into(),
         restriction: Restriction::Lifted,
+        disk_hints: [(kith_mesh::NodeId([7; 32]), kith_base::wire::bounded::Text::first_of("a"))]
+            .into(),
     };
     let state = FolderState { named, ..FolderState::default() };
     let json = format!(
-        r#"{{"plain_replicas":[[{}]],"restriction":"Lifted","gitignore":{{"at_ms":5,"applies":true}}}}"#,
+        r#"{{"plain_replicas":[[{0}]],"restriction":"Lifted","gitignore":{{"at_ms":5,"applies":true}},"disk_hints":[[[{0}],"a"]]}}"#,
         ["7"; 32].join(",")
     );
     assert_eq!(named_item(&state).1, json.as_bytes());

@@ -5,7 +5,7 @@ use std::time::Duration;
 use kith_mesh::NodeId;
 
 use super::{Copies, Saving};
-use crate::copies::{Intake, PathRanges};
+use crate::copies::{Intake, PathRanges, SHORT_DIGEST};
 use crate::folder::replicas::{Replica, Replicas};
 use crate::folder::{FolderView, Turn};
 use crate::safety::Backup;
@@ -26,6 +26,8 @@ impl Copies {
                 }
                 self.has_all(id);
                 self.confirm(&mut backup, turn.unix_ms, turn.unix_ms, folder);
+            } else if replica.is_away() {
+                self.follow_away(&mut backup, replica, folder, replicas, turn.unix_ms);
             } else if may_compare
                 && replica.is_answering(folder)
                 && let Some(paths) = replicas.lacking(replica, folder)
@@ -53,11 +55,35 @@ impl Copies {
     ) -> Vec<Backup> {
         let mut backups = self.memo.backups.clone();
         for backup in &mut backups {
-            if replicas.get(&backup.replica).is_some_and(|one| is_current(one, folder, replicas)) {
-                self.confirm(backup, now_ms, now_ms, folder);
+            match replicas.get(&backup.replica) {
+                Some(one) if is_current(one, folder, replicas) => {
+                    self.confirm(backup, now_ms, now_ms, folder)
+                }
+                Some(one) if one.is_away() => {
+                    self.follow_away(backup, one, folder, replicas, now_ms)
+                }
+                _ => {}
             }
         }
         backups
+    }
+
+    /// A disk is usually away, so its backup begins to age only when a change waits for it.
+    fn follow_away(
+        &self,
+        backup: &mut Backup,
+        disk: &Replica,
+        folder: &FolderView,
+        replicas: &Replicas,
+        unix_ms: u64,
+    ) {
+        // Another member may have had it since.
+        let told = self.memo.observations.get(&backup.replica);
+        let is_equal = told
+            .is_some_and(|one| one.summary.digest == Some(folder.index.digest() & SHORT_DIGEST));
+        let has_all = is_equal || replicas.backlog(disk, folder) == Some(0);
+        let told_ms = told.and_then(|one| one.backup_ms).unwrap_or(0).min(unix_ms);
+        backup.since_ms = if has_all { unix_ms } else { backup.since_ms.max(told_ms) };
     }
 
     /// A replica has all that was in the index at one time, and all that was saved before another.

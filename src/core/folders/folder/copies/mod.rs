@@ -15,7 +15,7 @@ use kith_mesh::access::FolderRole;
 use kith_mesh::{NodeId, Time};
 
 pub(super) use self::stating::statement_for;
-use super::replicas::Replicas;
+use super::replicas::{Replica, Replicas};
 use super::{FolderView, Phase, Turn};
 use crate::copies::{CopiesMemo, Intake, Observation, SHORT_DIGEST, Unpublished};
 use crate::entry::Kind;
@@ -63,8 +63,14 @@ impl Copies {
         Copies { memo: recall::memo(state, index, has_joined, unix_ms), ..Copies::default() }
     }
 
-    pub fn save_to(&mut self, state: &mut FolderState, folder: &FolderView, unix_ms: u64) {
-        let witnesses = self.witnesses(folder, unix_ms);
+    pub fn save_to(
+        &mut self,
+        state: &mut FolderState,
+        folder: &FolderView,
+        replicas: &Replicas,
+        unix_ms: u64,
+    ) {
+        let witnesses = self.witnesses(folder, replicas, unix_ms);
         let times = self.exposure_times(unix_ms);
         let memo = &mut self.memo;
         memo.exposure.tidy(&witnesses, folder.index, times);
@@ -252,7 +258,8 @@ impl Copies {
         self.memo.has_brought_files |=
             *folder.phase == Phase::Starting && folder.state.adopting && !folder.index.is_empty();
         // Replicas are known only with the member list, and an excluded device sees no members.
-        let awaits_list = folder.access.roster.is_none() && !folder.state.replicas.is_empty();
+        let awaits_list = folder.access.roster.is_none()
+            && folder.state.replicas.keys().any(|id| !replicas.disks.contains_key(id));
         if awaits_list || folder.own_role == FolderRole::Excluded {
             return;
         }
@@ -272,6 +279,11 @@ impl Copies {
                 let progress = member.and_then(|member| member.progress);
                 let unsent = progress.map_or(replicas.owed(), |theirs| theirs.unsent as usize);
                 *count = (folder.wants.len() + unsent).max(1) as u64;
+            }
+            // A disk has only what members have written, and each of them speaks for itself. So one
+            // that is pulled out in the middle of a comparison casts no doubt on the other copies.
+            if one.intake == Intake::Unfinished && replicas.get(id).is_some_and(Replica::is_away) {
+                one.intake = Intake::Unheard;
             }
             if one.intake.is_taken() {
                 self.orphan_sources.remove(id);
@@ -307,11 +319,13 @@ impl Copies {
     }
 
     /// The holders whose confirmations count.
-    fn witnesses(&self, folder: &FolderView, unix_ms: u64) -> Vec<NodeId> {
+    fn witnesses(&self, folder: &FolderView, replicas: &Replicas, unix_ms: u64) -> Vec<NodeId> {
         let counts = |(id, one): &(&NodeId, &Observation)| {
             let presence = folder.state.members.get(id).map(|record| record.presence);
             folder.members.contains_key(id)
-                || !one.is_silent(unix_ms) && presence != Some(Presence::Stopped)
+                || !one.is_silent(unix_ms)
+                    && presence != Some(Presence::Stopped)
+                    && replicas.get(id).is_none_or(Replica::is_second_copy)
         };
         self.memo.observations.iter().filter(counts).map(|(id, _)| *id).collect()
     }
@@ -335,7 +349,7 @@ impl Copies {
                 holder.observed.summary.heard_ms = row.now_ms;
             }
         }
-        let witnesses = self.witnesses(folder, row.now_ms);
+        let witnesses = self.witnesses(folder, replicas, row.now_ms);
 
         row.safety = memo.exposure.safety(&witnesses, self.exposure_times(row.now_ms), row, folder);
         row.safety.backups = self.backups(folder, replicas, row.now_ms);

@@ -40,6 +40,9 @@ impl Copies {
     ) -> Statement {
         let memo = &self.memo;
         let heard = memo.observations.iter().filter(|(_, one)| one.intake != Intake::Unheard);
+        // A member that has never seen a disk could do nothing to settle a doubt about it.
+        let heard =
+            heard.filter(|(id, one)| one.intake == Intake::All || !replicas.disks.contains_key(id));
         let notes = heard.map(|(id, one)| {
             let replica = replicas.get(id);
             let backlog =

@@ -11,6 +11,7 @@ use crate::event::Answer;
 use crate::folder::{FolderView, Turn};
 use crate::packed::PackedMap;
 use crate::replica::code::RecoveryCode;
+use crate::replica::disk::AWAY;
 use crate::replica::protocol::{Denial, ReplicaError};
 use crate::replica::record::Condition;
 use crate::replica::status::ReplicaCommand;
@@ -165,6 +166,7 @@ impl Replica {
             _ if !folder.writes() => {
                 self.refuse_commands("this device has read-only access to the folder", turn)
             }
+            _ if self.is_away() => self.refuse_commands(AWAY, turn),
             _ if until <= turn.now => self.refuse_commands("it is offline", turn),
             _ if !self.is_ready() || self.is_reading() => {}
             _ if self.is_locked(folder) => self.fail_commands(&ReplicaError::Locked, turn),

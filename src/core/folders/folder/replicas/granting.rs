@@ -40,10 +40,21 @@ impl Replica {
         keyring.current().is_none() && is_binding
     }
 
+    /// Whether a device that has lost access has made the recovery code. The maker of a disk's code
+    /// may be unknown here, because a new computer begins a new network.
+    pub(super) fn is_code_exposed(&self, folder: &FolderView) -> bool {
+        match &self.disk {
+            Some(disk) => {
+                own_role(folder.access, &folder.id, &disk.made_by) == FolderRole::Excluded
+            }
+            None => folder.access.is_code_exposed(&folder.id.0, &self.id),
+        }
+    }
+
     /// Why this node must not write to a replica.
     pub(super) fn obstacle(&self, folder: &FolderView) -> Option<ReplicaError> {
         // This comes first, because no member grants a key while it holds.
-        if folder.access.is_code_exposed(&folder.id.0, &self.id) {
+        if self.is_code_exposed(folder) {
             return Some(ReplicaError::ExposedCode);
         }
         if self.is_locked(folder) {
@@ -122,9 +133,12 @@ impl Replica {
         let logged = trusted.iter().flat_map(|latest| &latest.barred);
         let barred =
             BTreeSet::from_iter(removed.chain(logged.filter(|id| !is_readmitted(id))).copied());
-        let members = roster
-            .flat_map(|roster| roster.members.keys())
-            .filter(|id| has_access(id) && !barred.contains(id));
+        // Only a disk can do without a member list.
+        let members = match &folder.access.roster {
+            Some(roster) => roster.members.keys().copied().collect(),
+            None => folder.member_ids(),
+        };
+        let members = members.iter().filter(|id| has_access(id) && !barred.contains(id));
         // A member that was never seen has a blank card.
         let keys = members.filter_map(|id| {
             Some(turn.graph.device(id)?.card.key).filter(|key| NodeId::of_key(key) == *id)

@@ -50,6 +50,7 @@ use crate::link_budget::Need;
 use crate::pacing::{Budget, Pacing};
 use crate::packed::PackedMap;
 use crate::replica::cipher::KeyId;
+use crate::replica::disk::{Disk, Disks};
 use crate::replica::job::{Done, ReplicaHistory, ReplicaJob, StoredPart, Task};
 use crate::replica::log::Keyring;
 use crate::replica::protocol::ReplicaError;
@@ -93,6 +94,8 @@ pub(super) enum Action {
 #[derive(Debug, Default)]
 pub(crate) struct Replicas {
     all: BTreeMap<NodeId, Replica>,
+    /// Those that are directories of this device. The member list has the others.
+    pub disks: Disks,
     /// Paths whose row or want has changed; none while there is no replica.
     touched: Option<PackedMap>,
 }
@@ -173,9 +176,9 @@ impl Replicas {
         self.all.values_mut().for_each(|replica| replica.pacing.release(path, now));
     }
 
-    /// The replicas that the member list has taken away, or given other keys.
+    /// The replicas that were taken away, or given other keys.
     pub(super) fn outdated(&self, folder: &FolderView) -> Vec<NodeId> {
-        let listed = BTreeMap::from_iter(listed(folder));
+        let listed = BTreeMap::from_iter(listed(folder, &self.disks));
         let outdated = self.all.values().filter(|one| listed.get(&one.id) != Some(&one.listed));
         outdated.map(|replica| replica.id).collect()
     }
@@ -186,9 +189,9 @@ impl Replicas {
         self.all.remove(id).map(|replica| ReplicaMemo { backlog: None, ..replica.memo })
     }
 
-    /// Adds the replicas that are new on the member list.
+    /// Adds the replicas that are new.
     pub(super) fn add_listed(&mut self, folder: &FolderView, unix_ms: u64) {
-        for (id, keys) in listed(folder) {
+        for (id, keys) in listed(folder, &self.disks) {
             self.all.entry(id).or_insert_with(|| {
                 let new = || ReplicaMemo { scrubbed_ms: unix_ms, ..ReplicaMemo::default() };
                 Replica::new(id, keys, folder.state.replicas.get(&id).cloned().unwrap_or_else(new))
@@ -220,7 +223,8 @@ impl Replicas {
 
     /// The replicas to which a link is needed.
     pub(super) fn demands(&self, folder: &FolderView, now: Time) -> Vec<(NodeId, Urgency)> {
-        let due = self.all.values().filter(|one| one.is_reachable && one.has_business(folder, now));
+        let remote = self.all.values().filter(|one| one.disk.is_none());
+        let due = remote.filter(|one| one.is_reachable && one.has_business(folder, now));
         due.map(|replica| (replica.id, Urgency::Change)).collect()
     }
 
@@ -268,12 +272,13 @@ impl Replicas {
     }
 }
 
-/// The replicas that the member list gives a folder.
-fn listed(folder: &FolderView) -> impl Iterator<Item = (NodeId, ReplicaKeys)> {
-    let own = folder.access.replicas().filter(|(of, id, _)| {
-        *of == folder.id.0 && folder.access.permits(id) && folder.own_role != FolderRole::Excluded
-    });
-    own.map(|(_, id, keys)| (id, keys))
+/// The replicas that the member list gives a folder, and its disks.
+fn listed(folder: &FolderView, disks: &Disks) -> impl Iterator<Item = (NodeId, ReplicaKeys)> {
+    let all = folder.access.replicas();
+    let remote = all.filter(|(of, id, _)| *of == folder.id.0 && folder.access.permits(id));
+    let disks = disks.iter().map(|(id, disk)| (*id, disk.keys));
+    let own = remote.map(|(_, id, keys)| (id, keys)).chain(disks);
+    own.filter(|_| folder.own_role != FolderRole::Excluded)
 }
 
 /// A job that has ended, and that the folder has waited for.
@@ -319,6 +324,8 @@ enum Purpose {
 pub(super) struct Replica {
     id: NodeId,
     listed: ReplicaKeys,
+    /// Present if it is a directory of this device, which is linked while it is attached.
+    disk: Option<Disk>,
     memo: ReplicaMemo,
     keyring: Arc<Keyring>,
     is_reachable: bool,
@@ -353,6 +360,7 @@ impl Replica {
         Replica {
             id,
             listed,
+            disk: None,
             memo,
             keyring: Arc::default(),
             is_reachable: false,
@@ -430,15 +438,35 @@ impl Replica {
         std::mem::take(&mut self.actions)
     }
 
+    /// Follows a disk that has come, gone or been elsewhere.
+    pub fn follow_disk(&mut self, disk: Disk, turn: &mut Turn) {
+        let attachment = disk.attachment;
+        if self.disk.replace(disk).is_none_or(|old| old.attachment != attachment) {
+            self.disconnect(turn);
+            // What has failed when it was pulled out says nothing about it now.
+            self.reading = Retry::default();
+            self.writing = Retry::default();
+            self.outgoing.skipped.at = turn.now;
+        }
+    }
+
+    /// Whether it is a disk, and not attached.
+    pub fn is_away(&self) -> bool {
+        self.disk.as_ref().is_some_and(|disk| disk.attachment.is_none())
+    }
+
     /// Follows the graph and the member list. Returns whether its log must be read again, because
     /// it has records of a device that has gained or lost trust.
     pub fn follow_network(&mut self, folder: &FolderView, turn: &mut Turn) -> bool {
-        let is_reachable = Sighting::of(turn.graph, &self.id).is_some();
+        let is_reachable = match &self.disk {
+            Some(disk) => disk.attachment.is_some(),
+            None => Sighting::of(turn.graph, &self.id).is_some(),
+        };
         if !std::mem::replace(&mut self.is_reachable, is_reachable) && is_reachable {
             self.is_stale = true;
             self.reading.at = turn.now;
         }
-        if folder.access.is_code_exposed(&folder.id.0, &self.id) {
+        if self.is_code_exposed(folder) {
             self.cancel(|purpose| matches!(purpose, Purpose::Upload { .. }), turn);
         }
         self.outgoing.has_granted = false;
@@ -456,7 +484,10 @@ impl Replica {
         if self.log.was_read {
             touched.iter_from("").for_each(|item| self.comparison.touch(&item.path()));
         }
-        let is_linked = turn.peers.contains(&self.id) && !folder.access.is_held(&self.id);
+        let is_linked = match &self.disk {
+            Some(disk) => disk.attachment.is_some(),
+            None => turn.peers.contains(&self.id) && !folder.access.is_held(&self.id),
+        };
         if self.is_linked && !is_linked {
             self.disconnect(turn);
         }

@@ -117,7 +117,8 @@ impl LogView {
 
 impl Replica {
     pub fn read_log(&mut self, folder: &FolderView, turn: &mut Turn) {
-        if self.poll_at <= turn.now {
+        // A disk is read when it is attached, and then left to sleep.
+        if self.poll_at <= turn.now && self.disk.is_none() {
             let saves_power = turn.graph.saves_power_with(&self.id);
             self.poll_at = turn.now + if saves_power { LOW_POWER_POLL_EVERY } else { POLL_EVERY };
             self.is_stale = true;

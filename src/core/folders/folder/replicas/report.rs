@@ -104,7 +104,8 @@ impl Replica {
     }
 
     pub(super) fn name_of(&self, folder: &FolderView) -> String {
-        folder.access.name(&self.id).map_or_else(|| self.id.short(), str::to_owned)
+        let name = self.disk.as_ref().map(|disk| &*disk.name).or(folder.access.name(&self.id));
+        name.map_or_else(|| self.id.short(), str::to_owned)
     }
 
     /// Number of rows that a replica lacked when it was last read. `is_touched`: whether rows have
@@ -141,6 +142,13 @@ impl Replica {
             && self.log.was_read
             && self.reading.error.is_none()
             && !self.is_locked(folder)
+    }
+
+    /// Whether what it has confirmed outlasts this device. Of another device's storage, only the
+    /// reports about its health can tell.
+    pub fn is_second_copy(&self) -> bool {
+        let has_failed = matches!(self.reading.error, Some(ReplicaError::Denied(Denial::Disk(_))));
+        self.disk.as_ref().is_none_or(|disk| !disk.is_beside && !has_failed)
     }
 
     pub fn memo(&self) -> &ReplicaMemo {
@@ -223,6 +231,7 @@ impl Replica {
 
             replica: Some(ReplicaStatus {
                 name: self.name_of(folder),
+                disk: self.disk.clone(),
                 summary: memo.contact.map(|(_, summary)| summary),
                 verified_ms: memo.verified_ms,
                 recovery: self.listed.recovery,

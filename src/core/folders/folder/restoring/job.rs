@@ -13,6 +13,7 @@ use super::attributes::Listed;
 use super::unkept::{keeps_whole, may_concern, not_kept, topmost_unkept};
 use super::{Listing, Surroundings, Work};
 use crate::attributes::WantedAttributes;
+use crate::browsing::search::Search;
 use crate::entry::{Entry, Kind};
 use crate::event::{Answer, Effect, Reader};
 use crate::filter::PathState;
@@ -42,6 +43,8 @@ pub(super) struct Job {
     pub path: FolderPath,
     /// None if versions are only listed.
     pub options: Option<RestoreOptions>,
+    /// Limits a listing to the paths that it finds.
+    pub search: Option<Search>,
     pub step: Step,
     pub unasked: BTreeSet<Holder>,
     /// The first paths that may need the restore, and that this device does not keep.
@@ -202,7 +205,10 @@ impl Job {
             ahead_ms,
             is_dated: is_dated && ahead_ms.unsigned_abs() <= SKEW_MS_MAX,
         });
-        let valid = records.into_iter().filter(|listed| check_path(&listed.path).is_ok());
+        let valid = records.into_iter().filter(|listed| {
+            check_path(&listed.path).is_ok()
+                && self.search.as_ref().is_none_or(|search| search.finds(&listed.path))
+        });
         let wanted = Vec::from_iter(valid.filter(|listed| {
             let ListedRecord { path, record, .. } = listed;
             match (folder.state_of(path, record.seen.kind == Kind::Directory), &self.options) {
@@ -290,6 +296,10 @@ impl Job {
             } else {
                 self.path.to_string()
             });
+        }
+        if let Some(search) = &self.search {
+            let found = catalog.found(&self.path, search, folder.index, unasked);
+            return Ok(Some(Answer::Versions(found)));
         }
         let Some(options) = &self.options else {
             let all = catalog.versions(&self.path, folder.index, unasked);

@@ -17,6 +17,7 @@ use super::wants::{Origin, Wants};
 use super::{FolderView, Turn};
 use crate::Holder;
 use crate::attributes::AttributeReport;
+use crate::browsing::search::Search;
 use crate::entry::Entry;
 use crate::event::Answer;
 use crate::history::{Cursor, ListedRecord};
@@ -123,12 +124,19 @@ impl Restores {
                 number,
                 path,
                 options,
+                search: None,
                 step,
                 unasked: BTreeSet::new(),
                 unkept: BTreeSet::new(),
                 attributes: None,
             },
         );
+    }
+
+    /// Adds a job that lists only what a search finds.
+    pub fn begin_search(&mut self, number: u64, path: FolderPath, search: Search, now: Time) {
+        self.begin(number, path, None, now);
+        self.0.entry(number).and_modify(|job| job.search = Some(search));
     }
 
     /// Discards the histories that were gathered so far, because a member that sent one may not be trusted any more.

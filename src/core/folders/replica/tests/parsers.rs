@@ -57,7 +57,7 @@ fn sealed_text_opens_only_unchanged_and_with_its_key_folder_and_context() {
     for plain in [Vec::new(), vec![1], noise(1, 300), vec![0; 50_000]] {
         let sealed = sealer.seal(&own, b"name", &plain);
         assert_ne!(sealer.seal(&own, b"name", &plain), sealed);
-        assert_eq!(unsealer.open(&own, b"name", &sealed), Some(plain));
+        assert_eq!(unsealer.open(&own, b"name", &sealed), Some(plain.into()));
         for (other, context) in
             [(cipher(2, 1), b"name"), (cipher(1, 2), b"name"), (cipher(1, 1), b"else")]
         {

@@ -61,7 +61,7 @@ fn members_that_never_meet_converge_over_relayed_links() {
 #[test]
 #[ignore = "full: slow"]
 fn the_laws_hold_with_two_replicas_and_links_between_the_members() {
-    for_seeds(SEEDS / 2, |seed| {
+    let run = |seed| {
         EVERYTHING.run(
             seed,
             Setup {
@@ -71,6 +71,18 @@ fn the_laws_hold_with_two_replicas_and_links_between_the_members() {
                 ..apart(seed)
             },
         )
+    };
+    // In this one, a member excludes a file that another is about to get back by a revert.
+    run(937);
+    for_seeds(SEEDS / 2, run);
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn the_laws_hold_with_disks_that_are_pulled_out_and_carried_between_the_members() {
+    for_seeds(SEEDS, |seed| {
+        let (replicas, are_apart) = if seed & 2 == 0 { (1, true) } else { (2, false) };
+        EVERYTHING.run(seed, Setup { replicas, disks: true, apart: are_apart, ..apart(seed) })
     });
 }
 

@@ -54,6 +54,7 @@ impl World {
         let shares = Event::SharesLoaded(Ok(machine.shares.clone()));
         self.tell(i, access);
         self.tell(i, shares);
+        self.tell_disks(i);
         self.open(i);
         self.spread_graph();
         let at = self.now + self.rng.below(SECOND);
@@ -278,7 +279,7 @@ impl World {
                 assert!(machine.requests.remove(&job).is_some(), "request {job} has ended twice");
                 self.outcomes.insert(job, outcome);
             }
-            Effect::Warn { .. } | Effect::Decided { .. } => {}
+            Effect::Warn { .. } | Effect::Decided { .. } | Effect::LookForDisks => {}
             effect => self.enqueue(i, Task::Disk(effect)),
         }
     }

@@ -56,6 +56,8 @@ pub struct Setup {
     pub skewed: bool,
     pub low_power: bool,
     pub replicas: usize,
+    /// Whether they are disks. In a storm, each is attached to one machine at a time.
+    pub disks: bool,
     /// How long they keep history, if not as by default.
     pub keep_s: Option<u32>,
     /// How often a storm damages their storage.

@@ -60,7 +60,8 @@ impl World {
             let state = if alive { NodeState::Alive } else { NodeState::Failed };
             NodeView { id: id_of(other), state, since_ms: 0, card }
         });
-        let replicas = self.replicas.iter().enumerate().map(|(r, replica)| {
+        let replicas = self.replicas.iter().enumerate().filter(|_| !self.setup.disks);
+        let replicas = replicas.map(|(r, replica)| {
             let card =
                 Arc::new(Card { key: DEVICES[FIRST_REPLICA + r].1.public(), ..Card::default() });
             let alive = self.is_reachable(i) && !replica.is_down;

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use kith_folders::event::{Effect, Event};
 use kith_folders::frame::FolderFrame;
+use kith_folders::replica::disk::Disk;
 use kith_folders::replica::host::HostState;
 use kith_folders::replica::job::{self, ReplicaJob};
 use kith_folders::replica::keys::public_keys;
-use kith_folders::replica::protocol::Denial;
+use kith_folders::replica::protocol::{Denial, Right};
 use kith_mesh::NodeId;
 use kith_mesh::access::{Access, FolderRole, Roster};
 
@@ -24,11 +25,45 @@ impl World {
             keep_s: self.setup.keep_s.unwrap_or(state.keep_s),
             ..state
         }));
+        let is_listed = !self.setup.disks;
         self.change_list(|roster| {
-            roster.folders.insert((KEY.id().0, id), FolderRole::Excluded);
-            roster.replicas.insert((KEY.id().0, id), Some(public_keys(&KEY, CODE.key().public())));
+            if is_listed {
+                let keys = public_keys(&KEY, CODE.key().public());
+                roster.folders.insert((KEY.id().0, id), FolderRole::Excluded);
+                roster.replicas.insert((KEY.id().0, id), Some(keys));
+            }
         });
         self.spread_graph();
+    }
+
+    /// Tells a machine which disks are attached to it.
+    pub(super) fn tell_disks(&mut self, i: usize) {
+        if !self.setup.disks {
+            return;
+        }
+        let keys = public_keys(&KEY, CODE.key().public());
+        let disks = self.replicas.iter().enumerate().map(|(r, replica)| {
+            let disk = Disk {
+                path: "disk".into(),
+                name: format!("disk {r}"),
+                keys,
+                made_by: id_of(0),
+                attachment: replica.links.get(&i).copied(),
+                is_beside: false,
+                hint: None,
+                is_busy: false,
+            };
+            (replica_id(r), disk)
+        });
+        self.tell(i, Event::Disks { folder: KEY.id(), disks: disks.collect() });
+    }
+
+    /// A replica loses its links, and some of what it has not synced.
+    fn cut_power(&mut self, r: usize) {
+        self.all().for_each(|i| self.link_replica(i, r, false));
+        let replica = &mut self.replicas[r];
+        replica.disk.crash(|unsynced| self.rng.index(2) * self.rng.index(unsynced + 1));
+        replica.reopen();
     }
 
     /// Changes the member list on all machines. Creates it if there is none.
@@ -68,10 +103,19 @@ impl World {
         if !up {
             replica.links.remove(&i);
             replica.users.remove(&i);
-            return self.tell(i, Event::LinkDown { peer });
+            return match self.setup.disks {
+                true => self.tell_disks(i),
+                false => self.tell(i, Event::LinkDown { peer }),
+            };
+        }
+        if self.setup.disks && self.stormy {
+            self.cut_power(r);
         }
         self.steps += 1;
-        replica.links.insert(i, self.steps);
+        self.replicas[r].links.insert(i, self.steps);
+        if self.setup.disks {
+            return self.tell_disks(i);
+        }
         let relayed = self.setup.relay.is_some();
         self.tell(i, Event::LinkUp { peer, relayed });
     }
@@ -82,11 +126,8 @@ impl World {
 
     /// A replica loses power, or starts again.
     pub fn set_replica_down(&mut self, r: usize, is_down: bool) {
-        self.all().for_each(|i| self.link_replica(i, r, false));
-        let replica = &mut self.replicas[r];
-        replica.is_down = is_down;
-        replica.disk.crash(|unsynced| self.rng.index(2) * self.rng.index(unsynced + 1));
-        replica.reopen();
+        self.cut_power(r);
+        self.replicas[r].is_down = is_down;
         self.spread_graph();
         self.all().for_each(|i| self.meet_replicas(self.now + SECOND, i));
     }
@@ -121,6 +162,7 @@ impl World {
             | Effect::CloseLink { peer }
             | Effect::Send { peer, frame: FolderFrame::Release } => {
                 let Some(r) = self.replica_number(&peer) else { return Some(effect) };
+                assert!(!self.setup.disks, "member {i} takes a disk for a device: {effect:?}");
                 let at = self.now + SECOND / 10 + self.rng.below(SECOND / 5);
                 self.at(at, Next::ReplicaLink(i, r, matches!(effect, Effect::NeedLink { .. })));
             }
@@ -150,7 +192,9 @@ impl World {
             _ => usize::MAX,
         };
         let right = job.greeting(&id_of(i)).right(&self.machines[0].access, &job.replica, id_of(i));
-        let right = if self.mishap(50) { Err(Denial::Busy) } else { right.map(|(_, right)| right) };
+        let own = Right::Write { writers: job.listed.writers, device: id_of(i) };
+        let right = if self.setup.disks { Ok(own) } else { right.map(|(_, right)| right) };
+        let right = if self.mishap(50) { Err(Denial::Busy) } else { right };
         let seed = std::array::from_fn(|_| self.rng.below(256) as u8);
         let unreadable = self.fails(i, Operation::Read).then(Store::default);
         let unix_ms = self.true_ms().saturating_add_signed(self.replicas[r].skew_ms);
@@ -167,7 +211,10 @@ impl World {
         replica.tidy(unix_ms);
         let after = replica.summary();
         if (before.head, before.damaged_ms) != (after.head, after.damaged_ms) {
-            self.announce_replica(r);
+            match self.setup.disks {
+                true => self.carry_disk(i, r),
+                false => self.announce_replica(r),
+            }
         }
         if !is_cancelled {
             self.note_job(i, r, job.number);
@@ -181,6 +228,14 @@ impl World {
         let at = self.now + self.replica_delay();
         self.machines[i].replica_jobs.remove(&job.number);
         self.task(at, i, Task::Tell(ended));
+    }
+
+    /// A disk cannot tell of its changes, so the other machines that use it get it again.
+    fn carry_disk(&mut self, from: usize, r: usize) {
+        for i in Vec::from_iter(self.replicas[r].links.keys().copied().filter(|i| *i != from)) {
+            self.at(self.now + SECOND, Next::ReplicaLink(i, r, false));
+            self.at(self.now + 2 * SECOND, Next::ReplicaLink(i, r, true));
+        }
     }
 
     /// A replica tells its users that it has changed. A full lane drops the frame.
