@@ -66,6 +66,7 @@ export async function answer(world, method, path, asked, query) {
     if (path === "folders/leftovers") return [200, leftovers(world, query.get("folder"))];
     if (path === "folders/versions") return [200, { versions: [0, 1].map(version), more: false, unasked: [] }];
     if (path === "folders/log") return [200, { changes: world.folders.length ? CHANGES.filter(({ folder }) => (query.get("folder") ?? folder).endsWith(folder)) : [] }];
+    if (path === "folders/disks") return [200, { disks: [{ path: "/media/alice/usb/kith", free_bytes: 500 * 2 ** 30 }] }];
     if (path === "folders/listing") return files(query);
     if (head === "folders") return [200, { folders: world.folders, offers: world.membership.offers }];
     if (head === "browse") return browse(query.get("path") ?? "/home/alice");

@@ -771,6 +771,9 @@ const tests = {
     await page.selectOption("dialog select", "bob");
     assert.match(await page.textContent("dialog [role=status]"), /bob already syncs.*follows deletions and is readable there.*--history-max/);
     assert.ok(await page.isDisabled("dialog [type=submit]"));
+    await page.selectOption("dialog select", "/media/alice/usb/kith (500 GiB free)");
+    assert.equal(await page.inputValue("dialog [name=directory]"), "/media/alice/usb/kith");
+    assert.ok(await page.isEnabled("dialog [type=submit]"));
     await page.keyboard.press("Escape");
     await page.click('[data-folder="/home/alice/notes"] > details > summary');
     assert.match(await page.locator("[data-conflict]").textContent(), /Current.*budget\.ods.*Conflict copy.*budget\.conflict-desk/);

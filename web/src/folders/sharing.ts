@@ -29,6 +29,7 @@ const OUTCOMES: Record<ShareOutcome, string> = {
   member: "has the folder, with the access that you chose.",
   withdrawn: "is no longer offered the folder.",
   excluded: "is excluded. Files that it already has stay there.",
+  ended: "gets no more changes. The backup there stays.",
 };
 
 function facts({ access, presence, offer, last_contact_ms: contact }: FolderParticipant): string {

@@ -15,7 +15,8 @@ export function stateWords({ state, wanted, stopped, restriction, received, memb
   if (state === "syncing") return `${wanted.toLocaleString("en")} to sync`;
   if (state === "missing" && stopped && stopped !== "root_missing") return "stopped";
   if (state === "alone" && restriction === "excluded") return "unshared";
-  if (state === "alone") return members.length === 0 ? "not shared" : "not connected";
+  if (state === "alone" && members.length === 0) return "not shared";
+  if (state === "alone") return members.every(({ replica }) => replica?.disk) ? "disk away" : "not connected";
   return state === "up_to_date" ? "up to date" : state;
 }
 
@@ -50,7 +51,8 @@ export function memberLine(member: MemberProgress, now = Date.now()): string {
   const settled = { complete: "up to date", incomplete: "incomplete", unknown: "not known to be complete" }[member.copy.state];
   const parts = [
     replica && "encrypted backup",
-    member.presence,
+    replica?.disk?.same_disk && "on the same disk, so no second copy",
+    replica?.disk ? (replica.disk.attached ? "connected" : "not connected") : member.presence,
     typeof backlog !== "number" ? "backlog unknown" : backlog === 0 ? settled : `needs ${outdated ? "up to " : ""}${count(backlog, "change")}`,
     member.failing > 0 && `cannot apply ${count(member.failing, "change")}`,
     member.differing > 0 && count(member.differing, "unpublished local change"),

@@ -1,7 +1,7 @@
 // Texts about backups, and the results of actions on them.
 
 import type { Advice } from "../members/words";
-import type { MemberProgress, ReplicaAction, ReplicaResult } from "../shapes";
+import type { MemberProgress, MountedDisk, ReplicaAction, ReplicaResult } from "../shapes";
 import { count, nameOf, size, visible } from "../words";
 
 const DONE: Partial<Record<ReplicaAction, string>> = {
@@ -34,3 +34,7 @@ export function syncedCopyAdvice(member: Pick<MemberProgress, "id" | "label" | "
     { text: `To let its history hold more deleted and changed files, run on ${name}:`, command: "kith folder set NAME --history-max SIZE" },
   ];
 }
+
+/** A disk as a choice for a backup. */
+export const diskLine = ({ path, free_bytes: free }: MountedDisk): string =>
+  `${visible(path, 200)} (${typeof free === "number" ? `${size(free)} free` : "network"})`;
