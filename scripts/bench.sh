@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Compares kith with other systems in alternating runs: meshes (bench_mesh/), files and forwarded ports
 # (bench_pieces/), folders (bench_folders/), letters (bench_mail/), hashing (bench_hash/), tunnels (bench_tunnels/),
-# the member list (bench_members/), offline members (bench_offline/), encrypted replicas (bench_replicas/).
-# bench_summary/ makes one table from several of them.
+# the member list (bench_members/), offline members (bench_offline/), encrypted replicas (bench_replicas/),
+# backups to a disk (bench_disks/). bench_summary/ makes one table from several of them.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -26,6 +26,7 @@ usage: scripts/bench.sh summary [--baseline PATH] [--rounds R]   the table of do
        scripts/bench.sh folders [--help for more]   synced folders: home line, fast link, scale, idle cost
        scripts/bench.sh idle-folders [--help for more]   processor time with 100 idle folders
        scripts/bench.sh replicas [--help for more]   encrypted replicas: uploads, recovery, latency, memory
+       scripts/bench.sh disks [--help for more]     a backup to a disk, beside restic and borg
        scripts/bench.sh tunnels [--help for more]   forwarded ports: latency, throughput, memory, outages
        scripts/bench.sh members [--help for more]   the member list: join time, removal time, memory
        scripts/bench.sh offline [--help for more]   offline members: time from a start or wake, memory, idle traffic
@@ -164,7 +165,7 @@ if [[ $1 == members || $1 == idle-folders ]]; then
     in_own_network python3 "$program" "$@"
 fi
 
-if [[ $1 == tunnels || $1 == offline || $1 == replicas ]]; then
+if [[ $1 == tunnels || $1 == offline || $1 == replicas || $1 == disks ]]; then
     program=$ROOT/scripts/bench_$1
     shift
     command -v python3 >/dev/null || die 'python3 is missing'

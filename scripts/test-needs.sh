@@ -5,7 +5,7 @@
 NEEDS=(cc:gcc openssl:openssl ip:iproute2 nft:nftables iptables:iptables curl:curl jq:jq ps:procps
     mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs mkfs.exfat:exfatprogs mount.exfat-fuse:exfat-fuse setpriv:util-linux script:bsdutils mount:mount python3:python3 shellcheck:shellcheck unzip:unzip man:man-db
     bindfs:bindfs faketime:faketime setfacl:acl rsync:rsync groff:groff-base mandoc:mandoc zsh:zsh fish:fish
-    git:git sqlcipher:sqlcipher ssh:openssh-client /usr/sbin/sshd:openssh-server
+    fuser:psmisc git:git sqlcipher:sqlcipher ssh:openssh-client /usr/sbin/sshd:openssh-server
     systemd-analyze:systemd) # not systemd-sysv: nothing is started or replaced
 # Without these, some tests or steps are skipped.
 OPTIONAL_NEEDS=(busybox:busybox dpkg-deb:dpkg zip:zip)

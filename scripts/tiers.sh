@@ -51,7 +51,12 @@ slow_tests() { ignored_tests --skip "$SYSTEM_TESTS"; }
 
 system_tests() {
     all_can_be_tested || left_out+=('the tests that make networks and mounts: scripts/test.sh --system, as root')
-    ignored_tests "$SYSTEM_TESTS"
+    if use_object_store; then
+        ignored_tests "$SYSTEM_TESTS"
+    else
+        left_out+=('the mirror of a backup in a bucket: install rclone and SeaweedFS, or micromamba')
+        ignored_tests "$SYSTEM_TESTS" --skip is_mirrored_to_a_bucket
+    fi
 }
 
 # The daemon has no tests of its own. Without it, cargo would build the cores again for the smaller graph.

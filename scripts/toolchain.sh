@@ -51,6 +51,15 @@ use_cargo_deny() {
     has cargo-deny || conda_install "$prefix" 'cargo-deny>=0.19'
 }
 
+# For the recipe that mirrors a backup to a bucket.
+use_object_store() {
+    local program
+    for program in rclone:rclone weed:seaweedfs; do
+        PATH=$PATH:$TOOLS/${program#*:}/bin
+        has "${program%:*}" || conda_install "$TOOLS/${program#*:}" "${program#*:}" || return
+    done
+}
+
 compile_cargo_deny() { cargo install --quiet --locked --debug --root "$TOOLS/cargo-deny" cargo-deny@0.19.0; }
 
 # Debian's package is only unpacked, because installing it would start a server.

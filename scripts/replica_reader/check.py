@@ -7,7 +7,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from check_damage import flip, last_pack, remove, rewrite
-from check_lab import Lab, Snapshot
+from check_lab import Lab, Snapshot, snapshot
 from contents import read_contents
 from packs import Pack, Series
 from parity import Parity
@@ -193,6 +193,18 @@ def check(lab: Lab) -> None:
     lab.expect("a lost checkpoint", store, files, "are missing")
 
 
+def check_disk(lab: Lab) -> None:
+    """The code of a disk is made for its first folder, and also opens the second."""
+    disk, first = lab.root / "disk", lab.root / "first"
+    first.mkdir()
+    lab.code = lab.member.run("backup", first, disk)
+    lab.member.run("backup", lab.folder, disk)
+    (store,) = disk.glob("notes-*")
+    lab.expect("the second folder on a disk", store, snapshot(lab.folder))
+
+
 if __name__ == "__main__":
     with ExitStack() as resources:
-        check(Lab(resources, fill))
+        laboratory = Lab(resources, fill)
+        check(laboratory)
+        check_disk(laboratory)

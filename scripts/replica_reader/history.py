@@ -5,6 +5,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from attributes import Attributes
+from charter import anchor
 from contents import read_contents
 from encoding import Invalid
 from keys import Keyring, RecoveryCode
@@ -31,11 +32,12 @@ class History:
         self.warnings: list[str] = []
         keys, log = Series(directory, "keys"), Series(directory, "log")
         verified: list[Record] = []
+        writers = anchor(directory, code)
         for item in (*keys.items.values(), *log.items.values()):
             number = int.from_bytes(item.name, "big")
             with noting(self.warnings, f"record {number}"):
                 record = Record(item.data())
-                record.verify(number, code.anchor)
+                record.verify(number, writers)
                 self.records[number] = record
                 verified.append(record)
         if not verified:

@@ -41,6 +41,7 @@ class RecoveryCode:
         if sha256(code)[:3] != checksum:
             raise Invalid("the recovery code is mistyped")
         self.anchor = code[16:]
+        self.vouching = derive(code, "replica-vouching", 32)
         self.key = SigningKey(derive(code, "replica-recovery", 32))
         self.public = bytes(self.key.verify_key)
 
