@@ -1,6 +1,7 @@
 //! Runs the core's conversations with encrypted replicas, each on a worker thread, and on a stream of
 //! its own unless the replica is a disk.
 
+use std::panic::resume_unwind;
 use std::thread;
 
 use actix::{Context, Handler};
@@ -75,6 +76,19 @@ fn on_disk(
     result.inspect_err(|_| _ = log_failure(disks.look(&id, user, true)))
 }
 
+/// Runs a job on two threads if it can be divided. A disk is faster than one thread decrypts.
+fn in_halves(
+    job: &ReplicaJob,
+    run: impl Fn(&ReplicaJob) -> Result<Done, ReplicaError> + Sync,
+) -> Result<Done, ReplicaError> {
+    let Some([first, second]) = job.halves() else { return run(job) };
+    thread::scope(|scope| {
+        let second = scope.spawn(|| run(&second));
+        let first = run(&first);
+        Ok(first?.joined(second.join().unwrap_or_else(|panic| resume_unwind(panic))?))
+    })
+}
+
 impl Folders {
     /// Begins a job. A record waits for the rows before it, as entries do in `write_ahead`.
     pub(super) fn plan_replica_job(&mut self, job: ReplicaJob, ctx: &mut Context<Self>) {
@@ -111,16 +125,18 @@ impl Folders {
             let seed =
                 random_secret().map_err(|error| ReplicaError::Connection(error.to_string()))?;
             let copy = hosted.copies().get(folder, replica);
-            let run = |conversation: &mut dyn ReplicaConversation| {
+            let run = |job: &ReplicaJob, conversation: &mut dyn ReplicaConversation| {
                 job.run(conversation, &FolderFiles(store, &recent), copy.as_deref(), &device, seed)
             };
             if let Some(user) = user {
-                return on_disk(hosted.disks(), (replica, &user), wanted, run);
+                return in_halves(&job, |job| {
+                    on_disk(hosted.disks(), (replica, &user), wanted.clone(), |disk| run(job, disk))
+                });
             }
             let stream = streams.and_then(|streams| streams.open(StreamTarget::Replica));
             let stream = Box::new(stream.ok_or_else(ended)?);
             let greeting = job.greeting(&NodeId::of_key(&device.public()));
-            run(&mut Call::begin(Messages { stream, throttle }, &greeting, wanted)?)
+            run(&job, &mut Call::begin(Messages { stream, throttle }, &greeting, wanted)?)
         };
         workers.run(ctx, call, move |actor, result, ctx| {
             actor.replica_jobs.remove(&number);

@@ -12,7 +12,7 @@ use kith_folders::replica::recovery::{Present, RecoveryTarget};
 use super::RecoveredTree;
 
 /// Number of requests or pieces that wait for the disk.
-const QUEUED_MAX: usize = 16;
+const QUEUED_MAX: usize = 32;
 
 /// A conversation with a directory of this machine.
 pub struct Pipeline {

@@ -323,6 +323,21 @@ fn verify_repairs_rot_and_a_damaged_charter_is_no_obstacle() {
 
 #[test]
 #[ignore = "full: slow"]
+fn verify_uploads_every_file_again_whose_content_is_beyond_repair() {
+    let (mut laptop, undo) = laptop();
+    (0..4).for_each(|n| laptop.write(&format!("photo{n}"), noise(n, 100 * KIB)));
+    back_up(&laptop, "notes", &undo, &[]);
+    laptop.stop();
+    let pack = replica_in(&undo, "notes").join("data-00000000.pack");
+    fs::write(&pack, vec![0; fs::read(&pack).unwrap().len()]).unwrap();
+    laptop.start();
+    let verified = &laptop.folder_json(&["verify", "notes", "--all"])["replicas"][0]["verified"];
+    assert_eq!((&verified["files"], &verified["lost"]), (&5.into(), &0.into()), "{verified}");
+    assert_eq!(restored(&laptop, &undo), laptop.files());
+}
+
+#[test]
+#[ignore = "full: slow"]
 fn a_deleted_backup_is_not_called_complete_and_can_be_begun_again() {
     let (laptop, undo) = laptop();
     fs::remove_dir_all(&undo).unwrap();

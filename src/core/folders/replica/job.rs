@@ -152,6 +152,20 @@ pub enum Done {
     Checked(BTreeMap<Content, Flaw>),
 }
 
+impl Done {
+    /// The result of a check, from those of its [`ReplicaJob::halves`].
+    pub fn joined(mut self, other: Done) -> Done {
+        if let (Done::Checked(flaws), Done::Checked(more)) = (&mut self, other) {
+            for (content, flaw) in more {
+                if flaws.get(&content) != Some(&Flaw::Forged) {
+                    flaws.insert(content, flaw);
+                }
+            }
+        }
+        self
+    }
+}
+
 /// Records that continue what was read before.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogPage {
@@ -170,6 +184,17 @@ impl ReplicaJob {
     /// The first message of the conversation.
     pub fn greeting(&self, me: &NodeId) -> Greeting {
         Greeting::new(&SecretKey::of_folder(&self.key), &self.name, &binding(me, &self.replica))
+    }
+
+    /// A check as two that can run at the same time; none for any other job.
+    pub fn halves(&self) -> Option<[ReplicaJob; 2]> {
+        let Task::Check { contents, sample } = &self.task else { return None };
+        let (first, second) = sample.split_at(sample.len() / 2);
+        let half = |sample: &[StoredPart]| ReplicaJob {
+            task: Task::Check { contents: contents.clone(), sample: sample.to_vec() },
+            ..self.clone()
+        };
+        Some([half(first), half(second)])
     }
 
     /// Holds the conversation. `device`: the key of this node. `seed` must be secret and random.

@@ -27,6 +27,9 @@ use crate::replica::record::{
 const BATCH_MAX: usize = 1_024;
 /// Number of uploads of small files at a time. One sends while the other waits for an answer.
 const BATCHES_MAX: usize = 2;
+/// The same for a disk, and the size of its uploads. A record follows each, and its syncs take as
+/// long as several megabytes.
+const DISK_BATCHES: (usize, u64) = (3, 48 << 20);
 
 /// A state on its way to the replica.
 #[derive(Debug)]
@@ -167,11 +170,13 @@ impl Replica {
                 .chain(unfitting.iter_from(""))
                 .for_each(|item| self.comparison.touch(&item.path()));
         }
-        for (large, most) in [(false, BATCHES_MAX), (true, 1)] {
+        let (batches, bytes_max) =
+            if self.disk.is_some() { DISK_BATCHES } else { (BATCHES_MAX, LARGE_BYTES) };
+        for (large, most) in [(false, batches), (true, 1)] {
             let is_alike = |purpose: &&Purpose| matches!(purpose, Purpose::Upload { is_large, .. } if *is_large == large);
             while self.jobs.values().filter(is_alike).count() < most
                 && self.outgoing.ready.len() < ITEMS_MAX
-                && self.upload(folder, large, turn)
+                && self.upload(folder, (large, bytes_max), turn)
             {}
         }
         if !self.uses_log() && !self.is_stale {
@@ -180,11 +185,16 @@ impl Replica {
     }
 
     /// Takes a batch from a queue. Returns whether there was any.
-    fn upload(&mut self, folder: &FolderView, is_large: bool, turn: &mut Turn) -> bool {
+    fn upload(
+        &mut self,
+        folder: &FolderView,
+        (is_large, bytes_max): (bool, u64),
+        turn: &mut Turn,
+    ) -> bool {
         let mut paths = Vec::new();
         let mut files = Vec::new();
         let mut bytes = 0;
-        while paths.len() < BATCH_MAX && bytes < LARGE_BYTES {
+        while paths.len() < BATCH_MAX && bytes < bytes_max {
             let queue =
                 if is_large { &mut self.comparison.large } else { &mut self.comparison.small };
             let Some(path) = queue.pop() else { break };
