@@ -316,7 +316,7 @@ pub enum Verb {
     /// Sync a directory with other devices, or take their offer of it
     #[command(after_help = everyday::SYNC)]
     Sync(SyncArgs),
-    /// Keep an encrypted backup on a disk or a device, or list the backups
+    /// Back up to a disk or a device, encrypted, or list the backups
     #[command(after_help = everyday::BACKUP)]
     Backup(BackupArgs),
     /// Get back an earlier version, a deleted file or a lost folder

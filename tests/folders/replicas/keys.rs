@@ -27,7 +27,7 @@ const LINES: &str = "
     folder list; folder list notes; folder ls; folder ls notes; folder ls ./notes; folder ls notes/d
     folder ls notes --find a; folder ls photos; folder cat notes/a; folder why notes/a; folder members notes
     folder versions notes/a; folder restore notes/a --dry-run; folder log; folder conflicts
-    folder resolve notes/a; folder wait notes; folder verify notes; folder rekey notes
+    folder find a; folder resolve notes/a; folder wait notes; folder verify notes; folder rekey notes
     folder share notes --with lap; folder rescan notes; folder set notes --confirm-deletes true
     folder confirm notes; folder revert notes --dry-run; folder dismiss notes; folder exclude notes/d
     folder include notes/d; folder free notes/d; folder purge notes --yes; folder pause notes
