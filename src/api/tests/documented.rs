@@ -105,6 +105,7 @@ fn example(path: &str) -> String {
             format!("{path}?path=/srv/notes/todo.txt&from={large}&to={large}")
         }
         "/api/v1/folders/files" | "/api/v1/folders/listing" => format!("{path}?folder=notes"),
+        "/api/v1/folders/disks" => format!("{path}?path=/"),
         "/api/v1/folders/why"
         | "/api/v1/folders/versions"
         | "/api/v1/folders/conflict"
