@@ -1,4 +1,5 @@
 //! Reads the mounts with `getfsstat`.
+#![allow(unsafe_code)]
 
 use std::collections::BTreeSet;
 use std::ffi::{OsString, c_char, c_int};
