@@ -307,6 +307,9 @@ async fn answers_and_refusals_look_as_documented() {
             if path == "/api/v1/folders/files" {
                 fake.change_folder(|folder| folder.path = env!("CARGO_MANIFEST_DIR").into());
             }
+            if path == "/api/v1/folders/disks/purge" {
+                fake.change_folder(replicas::move_to_a_disk);
+            }
             let name = method.to_uppercase();
             let asks = request(Method::from_bytes(name.as_bytes()).unwrap(), &example(path));
             let asks = match (operation.get("requestBody"), bodies().remove(path.as_str())) {

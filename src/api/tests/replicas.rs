@@ -97,3 +97,18 @@ async fn each_trouble_has_a_remedy_and_only_an_open_offer_is_healthy() {
         assert_eq!(get(&fake, "/api/v1/status").await.1["health"], health);
     }
 }
+
+/// Turns the replica of [`fake`] into an attached disk.
+pub fn move_to_a_disk(shown: &mut kith_actors::messages::ShownFolder) {
+    let replica = shown.row.members.iter_mut().find_map(|member| member.replica.as_mut());
+    replica.unwrap().disk = Some(kith_folders::replica::disk::Disk {
+        path: "/media/usb/kith".into(),
+        name: "/media/usb/kith".into(),
+        keys: kith_folders::replica::keys::public_keys(&shown.ticket.key, [4; 32]),
+        made_by: samples::id(1),
+        attachment: Some(1),
+        is_beside: false,
+        hint: None,
+        is_busy: false,
+    });
+}
