@@ -7,7 +7,9 @@ use serde_json::Value;
 
 use super::{CODE, KIB, on_a_list};
 use crate::common::{Done, program, text};
-use crate::folders::machine::{Files, Machine, files_in, list, mentions, noise, running, walk};
+use crate::folders::machine::{
+    Files, Machine, disk_use, files_in, list, mentions, noise, running, walk,
+};
 
 /// Runs a command with the kept recovery codes as its input.
 pub fn given_code(machine: &Machine, args: &[&str]) -> Done {
@@ -297,6 +299,21 @@ fn the_policy_applies_and_a_full_backup_keeps_what_it_has_confirmed() {
         laptop.folder(&["verify", "notes"]);
         backups(&laptop)[0]["replica"]["bytes"].as_u64().unwrap() < 500 << 10
     });
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn purge_frees_the_versions_of_a_period() {
+    let (laptop, undo) = laptop();
+    let since = jiff::Timestamp::now().to_string();
+    laptop.write("junk", noise(1, 900 * KIB));
+    wait(&laptop);
+    fs::remove_file(laptop.path("junk")).unwrap();
+    wait(&laptop);
+    laptop.folder(&["verify", "notes"]);
+    laptop.folder(&["purge", "notes", "--since", &since, "--yes"]);
+    assert!(disk_use(&undo) < 200 << 10, "{}", disk_use(&undo));
+    assert_eq!(restored(&laptop, &undo), laptop.files());
 }
 
 #[test]
