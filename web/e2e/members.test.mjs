@@ -19,6 +19,33 @@ async function accessible(visit, name) {
   await visit.shot(name);
 }
 
+test("a folder is backed up to a disk, whose code another device must enter", world.page({}, async ({ page }, t, five) => {
+  const [letters, poems, disk] = ["letters", "poems", "usb"].map((name) => join(five.home, name));
+  for (const dir of [letters, poems]) mkdirSync(dir);
+  const [code] = /kithreplica1\S+/.exec(await five.bob.ask("backup", poems, disk));
+  await five.alice.ask("folder", "add", letters);
+  const backUp = async (destination) => {
+    await page.selectOption("dialog select", "Another directory on this device…");
+    await page.fill("dialog [name=directory]", destination);
+    await page.click('[name="back up"] [type=submit]');
+  };
+  await page.click(`[data-summary="${letters}"] .back-up`);
+  await backUp(disk);
+  await page.fill("dialog [name=code]", code);
+  await page.click('[name="back up"] [type=submit]');
+  await page.waitForSelector('[name="back up"]', { state: "detached" });
+  await five.alice.ask("folder", "wait", "letters", "--for", disk);
+
+  await page.click(`[data-summary="${letters}"] .back-up`);
+  await backUp(`${disk}2`);
+  const shown = page.locator('[name="replica code"]');
+  assert.match(await shown.locator("code").textContent(), /^kithreplica1/);
+  await shown.locator("[name=stored]").check();
+  await shown.locator("[type=submit]").click();
+  await five.alice.ask("folder", "leave", "letters");
+  await five.bob.ask("folder", "leave", "poems");
+}));
+
 test("a file that is sent is served to its recipients only", world.page({}, async ({ page }, t, five) => {
   const audience = async () => (await five.alice.json("pieces")).pieces[0].audience.map(({ id }) => id).sort();
   await page.click("#tab-files");
@@ -124,33 +151,6 @@ async function shareReadableWithBackupServer(visit, five) {
   }
   await page.keyboard.press("Escape");
 }
-
-test("a folder is backed up to a disk, whose code another device must enter", world.page({}, async ({ page }, t, five) => {
-  const [letters, recipes, disk] = ["letters", "recipes", "usb"].map((name) => join(five.home, name));
-  for (const dir of [letters, recipes]) mkdirSync(dir);
-  const [code] = /kithreplica1\S+/.exec(await five.bob.ask("backup", recipes, disk));
-  await five.alice.ask("folder", "add", letters);
-  const backUp = async (destination) => {
-    await page.selectOption("dialog select", "Another directory on this device…");
-    await page.fill("dialog [name=directory]", destination);
-    await page.click('[name="back up"] [type=submit]');
-  };
-  await page.click(`[data-summary="${letters}"] .back-up`);
-  await backUp(disk);
-  await page.fill("dialog [name=code]", code);
-  await page.click('[name="back up"] [type=submit]');
-  await page.waitForSelector('[name="back up"]', { state: "detached" });
-  await five.alice.ask("folder", "wait", "letters", "--for", disk);
-
-  await page.click(`[data-summary="${letters}"] .back-up`);
-  await backUp(`${disk}2`);
-  const shown = page.locator('[name="replica code"]');
-  assert.match(await shown.locator("code").textContent(), /^kithreplica1/);
-  await shown.locator("[name=stored]").check();
-  await shown.locator("[type=submit]").click();
-  await five.alice.ask("folder", "leave", "letters");
-  await five.bob.ask("folder", "leave", "recipes");
-}));
 
 test("an encrypted replica is added, accepted, verified, unshared and removed", world.page({}, async (visit, t, five) => {
   const { page } = visit;
