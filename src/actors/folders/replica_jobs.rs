@@ -1,5 +1,5 @@
-//! Runs the core's conversations with encrypted replicas, each on a worker thread, and on a stream of
-//! its own unless the replica is a disk.
+//! Runs the core's conversations with encrypted replicas, each on a worker thread, and on a stream
+//! of its own unless the replica is a disk.
 
 use std::panic::resume_unwind;
 use std::thread;

@@ -1,4 +1,5 @@
-//! `backup` to a disk: begins it, asks for a recovery code if one is needed, and shows the progress.
+//! `backup` to a disk: begins it, asks for a recovery code if one is needed, and shows the
+//! progress.
 
 use std::path::Path;
 use std::sync::mpsc;
@@ -158,7 +159,7 @@ impl Run<'_> {
                 }
                 if done.outcome == DiskBackupOutcome::Continued && self.ask.recovery_code.is_some()
                 {
-                    // The folder now fetches the files that a recovery has not written.
+                    // The directory is a folder from now on, so no recovery may resume in it.
                     UnfinishedRecovery::end(dir)
                         .map_err(|error| self.failure(&error.to_string(), ""))?;
                 }

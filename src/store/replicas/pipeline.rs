@@ -1,4 +1,5 @@
-//! Lets a directory be read or written while its files are encrypted or decrypted on another thread.
+//! Lets a directory be read or written while its files are encrypted or decrypted on another
+//! thread.
 
 use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::thread;

@@ -165,7 +165,7 @@ impl DiskStore {
         }
         self.take_up(found, user, *code, mounts)?;
         self.set_policy(&id, user, request, is_taken_over)?;
-        // The folder then reads it anew, and tries at once what has failed or did not fit.
+        // The folder then reads it again, and tries at once what has failed or did not fit.
         self.state.lock().sightings.entry(id).or_default().attachment += 1;
         Ok(Some(DiskOutcome::Continued(id)))
     }

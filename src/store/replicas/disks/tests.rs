@@ -1,4 +1,5 @@
-//! Tests of charters and of the list. Those with real disks need a daemon, and are in `tests/folders`.
+//! Tests of charters and of the list. Those with real disks need a daemon, and are in
+//! `tests/folders`.
 
 use std::fs;
 
