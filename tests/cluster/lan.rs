@@ -136,11 +136,11 @@ fn system_an_interface_that_comes_later_is_used_and_a_reload_switches_it_on_and_
     assert!(!says(&two, &format!("{} is announced", three.short())), "{}", two.stderr());
 }
 
-/// A DNS record: name, type, class with the cache-flush bit, TTL of two minutes, data.
+/// A DNS record: name, type, class, TTL of two minutes, data.
 fn record(name: &[u8], kind: u16, data: &[u8]) -> Vec<u8> {
     let mut out = name.to_vec();
     out.extend(kind.to_be_bytes());
-    out.extend([0x80, 0x01, 0, 0, 0, 120]);
+    out.extend([0, 1, 0, 0, 0, 120]);
     out.extend(u16::try_from(data.len()).expect("short").to_be_bytes());
     out.extend(data);
     out
@@ -167,15 +167,17 @@ fn message(records: &[Vec<u8>]) -> Vec<u8> {
 
 /// An announcement of kith with this TXT record, for an address that nobody has.
 fn announcement(instance: &[u8], txt: &[u8]) -> Vec<u8> {
+    announcement_at(instance, txt, b"evil", &[[10, 77, 0, 250]])
+}
+
+fn announcement_at(instance: &[u8], txt: &[u8], host: &[u8], addresses: &[[u8; 4]]) -> Vec<u8> {
     let service: [&[u8]; 3] = [b"_kith", b"_tcp", b"local"];
-    let (full, host) = (name(&[&[instance][..], &service].concat()), name(&[b"evil", b"local"]));
+    let (full, host) = (name(&[&[instance][..], &service].concat()), name(&[host, b"local"]));
     let srv = [&[0, 0, 0, 0, 0x1f, 0xa4][..], &host].concat();
-    message(&[
-        record(&name(&service), 12, &full),
-        record(&full, 33, &srv),
-        record(&full, 16, txt),
-        record(&host, 1, &[10, 77, 0, 250]),
-    ])
+    let mut records =
+        vec![record(&name(&service), 12, &full), record(&full, 33, &srv), record(&full, 16, txt)];
+    records.extend(addresses.iter().map(|address| record(&host, 1, address)));
+    message(&records)
 }
 
 /// Sends the messages to all machines on the local network.
@@ -224,21 +226,29 @@ fn system_what_strangers_shout_on_the_local_network_harms_nobody() {
     assert!(peers["peers"].as_array().is_some_and(Vec::is_empty), "{peers}");
     assert!(!one.stderr().contains('\x1b'), "{}", one.stderr());
 
-    // More names than the library should keep.
-    let flood: Vec<Vec<u8>> = (0..60)
+    // The library discards names that belong to no service when its cache is full.
+    let names: Vec<Vec<u8>> = (0..60)
         .map(|m| {
             let host = |n: u32| name(&[format!("h{m}-{n}").as_bytes(), b"local"]);
             message(&(0..250).map(|n| record(&host(n), 1, &[10, 77, 0, 250])).collect::<Vec<_>>())
         })
         .collect();
-    // A busy machine drops many of the packets.
+    shout(&lan.hosts[stranger], one.home.path(), &names);
+
+    // It keeps the records of services, and would then ignore real nodes. A busy machine drops many
+    // packets, so each round has new services.
+    let addresses: Vec<[u8; 4]> = (0..200).map(|n| [10, 78, 0, n]).collect();
+    let mut hosts = (0..).map(|n: u32| format!("h{n}").into_bytes());
     let is_overrun = || {
+        let services = hosts.by_ref().take(60);
+        let flood: Vec<Vec<u8>> =
+            services.map(|host| announcement_at(&host, &[0], &host, &addresses)).collect();
         shout(&lan.hosts[stranger], one.home.path(), &flood);
         one.stderr().contains("too much traffic")
     };
     wait_or_say("the end of listening", is_overrun, || one.stderr());
     let grown = one.memory_kib().saturating_sub(before);
-    println!("15,000 shouted names cost {grown} KiB");
+    println!("the floods cost {grown} KiB");
     assert!(grown < 32 * 1024, "{grown} KiB");
 
     let begun = Instant::now();

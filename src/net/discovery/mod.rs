@@ -31,8 +31,7 @@ use crate::interfaces;
 const SERVICE: &str = "_kith._tcp.local.";
 /// The port of multicast DNS.
 const PORT: u16 = 5353;
-/// With each tick, and this often while announcements arrive, discovery checks whether the mDNS
-/// library holds too many records or timers.
+/// How often discovery looks at the time until the announcement is out.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 /// In low-power mode, the seconds between two reads of this machine's addresses by the library.
 const LOW_POWER_ADDRESS_CHECK_S: u32 = 60;
@@ -48,10 +47,6 @@ const RENEW_EVERY: Duration = Duration::from_hours(1);
 const SHUTDOWN_PATIENCE: Duration = Duration::from_secs(10);
 /// Pause between two requests to shut down.
 const SHUTDOWN_RETRY_EVERY: Duration = Duration::from_millis(20);
-/// Maximum number of records in the library, which has no limits of its own. A network of 64 nodes needs some hundreds.
-const RECORDS_MAX: i64 = 8192;
-/// Maximum number of timers in the library, 16 bytes each.
-const TIMERS_MAX: i64 = 262_144;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Announcement {
@@ -176,7 +171,8 @@ pub enum DiscoveryEvent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WatchEnd {
     Stopped,
-    /// The library holds too many records. The caller should forget all LAN peers and start over.
+    /// The library's cache or channel is full, so it would miss new nodes. The caller should forget
+    /// all LAN peers and start over.
     Overrun,
     /// The private announcement or the last browse is old, or this machine has moved or slept. The
     /// caller should start over.
@@ -269,7 +265,6 @@ impl Discovery {
 
     fn watch_on(&mut self, mut tell: impl FnMut(DiscoveryEvent)) -> WatchEnd {
         let begun = Instant::now();
-        let mut looked = begun;
         let mut repeated = begun;
         let (mut announced, mut unheard) = (false, false);
         let mut low_power = false;
@@ -288,6 +283,7 @@ impl Discovery {
             let (seen, news) = self.next_event(wait);
             match seen {
                 Ok(ServiceEvent::SearchStopped(_)) => return WatchEnd::Stopped,
+                Ok(ServiceEvent::CacheFull(_)) => return WatchEnd::Overrun,
                 Ok(event) => {
                     let Announcement { id, network, key, .. } = &self.told;
                     if let Some(sighting) = instance::lan_event(event, *id, network, key.as_ref()) {
@@ -336,21 +332,15 @@ impl Discovery {
             if moved && self.next_browse.is_none() {
                 self.browse_again();
             }
-            if looked.elapsed() >= CHECK_EVERY {
-                looked = Instant::now();
-                if self.is_overrun() {
-                    return WatchEnd::Overrun;
-                }
-                if repeated.elapsed() >= self.repeat_every {
-                    repeated = Instant::now();
-                    self.sightings.current().map(DiscoveryEvent::Lan).for_each(&mut tell);
-                }
-                if begun.elapsed() >= BROWSE_FOR
-                    && self.sightings.others_browse(self.told.id)
-                    && self.library.stop_browse(SERVICE).is_ok()
-                {
-                    return self.answer_until(begun + RENEW_EVERY);
-                }
+            if repeated.elapsed() >= self.repeat_every {
+                repeated = Instant::now();
+                self.sightings.current().map(DiscoveryEvent::Lan).for_each(&mut tell);
+            }
+            if begun.elapsed() >= BROWSE_FOR
+                && self.sightings.others_browse(self.told.id)
+                && self.library.stop_browse(SERVICE).is_ok()
+            {
+                return self.answer_until(begun + RENEW_EVERY);
             }
         }
     }
@@ -377,7 +367,6 @@ impl Discovery {
                 Err(RecvTimeoutError::Disconnected) => return WatchEnd::Stopped,
                 _ if self.ending.load(Ordering::Relaxed) => return WatchEnd::Stopped,
                 Ok(DaemonEvent::IpAdd(_)) => break,
-                _ if self.is_overrun() => return WatchEnd::Overrun,
                 _ => {}
             }
         }
@@ -397,16 +386,6 @@ impl Discovery {
             Ok(events) => self.next_browse = Some(events),
             Err(error) => log::debug!("mDNS: cannot query the new network again: {error}"),
         }
-    }
-
-    /// Whether the library holds too many records or timers.
-    fn is_overrun(&self) -> bool {
-        let counted =
-            self.library.get_metrics().ok().and_then(|m| m.recv_timeout(CHECK_EVERY).ok());
-        let counted = counted.unwrap_or_default();
-        let records = counted.iter().filter(|(name, _)| name.starts_with("cached-"));
-        records.map(|(_, count)| count).sum::<i64>() > RECORDS_MAX
-            || counted.get("timer").is_some_and(|count| *count > TIMERS_MAX)
     }
 }
 
