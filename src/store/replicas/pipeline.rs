@@ -12,8 +12,10 @@ use kith_folders::replica::recovery::{Present, RecoveryTarget};
 
 use super::RecoveredTree;
 
-/// Number of requests or pieces that wait for the disk.
-const QUEUED_MAX: usize = 32;
+/// Number of requests that wait for the disk: about a pack, so that its sync stops no upload.
+const REQUESTS_MAX: usize = 96;
+/// Number of pieces that wait for the disk.
+const PIECES_MAX: usize = 32;
 
 /// A conversation with a directory of this machine.
 pub struct Pipeline {
@@ -25,7 +27,7 @@ pub struct Pipeline {
 impl Pipeline {
     /// Also returns what the other thread must run. That ends when the pipeline is dropped.
     pub fn to(mut directory: impl ReplicaConversation + Send) -> (Pipeline, impl FnOnce() + Send) {
-        let (requests, asked) = mpsc::sync_channel(QUEUED_MAX);
+        let (requests, asked) = mpsc::sync_channel(REQUESTS_MAX);
         let (answer, answers) = mpsc::channel();
         let serve = move || {
             for request in asked {
@@ -69,7 +71,7 @@ struct Writer {
 impl RecoveredTree {
     /// Runs a recovery into this tree, which is written on another thread.
     pub fn receive<T>(&mut self, recover: impl FnOnce(&mut dyn RecoveryTarget) -> T) -> T {
-        let (steps, queued) = mpsc::sync_channel::<Step>(QUEUED_MAX);
+        let (steps, queued) = mpsc::sync_channel::<Step>(PIECES_MAX);
         let resumes = self.resumes;
         thread::scope(|scope| {
             scope.spawn(move || queued.into_iter().all(|step| step(self)));

@@ -192,9 +192,10 @@ impl Unsealer {
     pub fn open(&mut self, cipher: &Cipher, context: &[u8], sealed: &[u8]) -> Option<Bytes> {
         let (nonce, rest) = sealed.split_first_chunk::<NONCE_BYTES>()?;
         let (key, nonce) = cipher.extend(nonce);
-        let mut text = rest.to_vec();
-        let opened = key.open_in_place(nonce, cipher.associated(context), &mut text).ok()?.len();
-        let text = Bytes::from(text).slice(..opened);
+        let (data, tag) = rest.split_at(rest.len().checked_sub(CHACHA20_POLY1305.tag_len())?);
+        let mut text = vec![0; data.len()];
+        key.open_separate_gather(nonce, cipher.associated(context), data, tag, &mut text).ok()?;
+        let text = Bytes::from(text);
         let (plain, rest) = text.split_first_chunk()?;
         let (stored, rest) = rest.split_first_chunk()?;
         let length = u32::from_be_bytes(*plain) as usize;

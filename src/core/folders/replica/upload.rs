@@ -21,9 +21,9 @@ const PUT_BYTES: usize = 128 << 10;
 const UNANSWERED_MAX: usize = 128;
 /// The replica is asked which chunks it lacks once they have this many bytes.
 const QUESTION_BYTES: usize = 2 << 20;
-/// Number of such questions that stay open. The chunks of one are on their way while the next is
-/// answered.
-const QUESTIONS_AHEAD: usize = 2;
+/// Number of such questions that stay open, on a line and on a disk. The chunks of one are on their
+/// way while the next is answered. A disk answers none while it syncs a pack.
+const QUESTIONS_AHEAD: [usize; 2] = [2, 8];
 
 /// Why a file was not uploaded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -140,7 +140,7 @@ impl Upload<'_> {
                 self.results[file] = Err(Skipped::Unreadable);
             }
         }
-        self.receive_until(QUESTIONS_AHEAD, UNANSWERED_MAX)
+        self.keep_pace()
     }
 
     /// Sends the chunks of a file that the replica lacks, and then its table.
@@ -195,7 +195,7 @@ impl Upload<'_> {
         self.unasked.push(object);
         if bytes_of(&self.unasked) >= QUESTION_BYTES {
             self.ask()?;
-            self.receive_until(QUESTIONS_AHEAD, UNANSWERED_MAX)?;
+            self.keep_pace()?;
         }
         Ok(())
     }
@@ -239,6 +239,11 @@ impl Upload<'_> {
             self.unanswered += 1;
         }
         Ok(())
+    }
+
+    /// Waits while too many requests are unanswered.
+    fn keep_pace(&mut self) -> Result<(), ReplicaError> {
+        self.receive_until(QUESTIONS_AHEAD[usize::from(self.replica.is_local())], UNANSWERED_MAX)
     }
 
     /// Waits until at most so many questions and other requests are unanswered.
