@@ -153,7 +153,9 @@ impl Folders {
         then: impl FnOnce(&mut Self, &mut Context<Self>) + 'static,
     ) {
         let disks = self.disk_backups.told.get(&folder).filter(|_| self.disk_backups.has_access);
-        let Some((disks, user)) = disks.zip(self.disk_user_of(&folder)) else {
+        let Some((disks, user)) =
+            disks.and_then(|disks| Some((disks, self.disk_user_of(&folder)?)))
+        else {
             return then(self, ctx);
         };
         let looks = join_all(disks.iter().map(|(id, disk)| {

@@ -30,7 +30,7 @@ pub enum FolderVerb {
         /// Print this version, as numbered by folder versions
         #[arg(long, value_name = "N")]
         version: Option<u32>,
-        /// Print it as it was at this time: "2h ago", yesterday, "2026-12-24 14:30", RFC 3339, or @UNIXSECONDS
+        /// Print it as it was at this time, such as "2h ago", yesterday or "2026-12-24 14:30"
         #[arg(long, value_name = "TIME", conflicts_with = "version")]
         at: Option<String>,
     },

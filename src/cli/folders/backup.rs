@@ -41,10 +41,10 @@ pub fn backup(flags: &Flags, args: &BackupArgs, style: TerminalStyle) -> Result<
         exclude_caches(&client, folder)?;
     }
     if let Some(path) = paths.first() {
-        return disks::back_up(&client, dir, path, args, style);
+        return disks::back_up(&client, dir, folder.as_ref(), path, args, style);
     }
     if !devices.is_empty() {
-        return offer(&client, dir, &devices, args);
+        return offer(&client, dir, folder, &devices, args);
     }
     if let Some(folder) = folder.as_ref().filter(|_| args.policy != ReplicaPolicy::default()) {
         let options = FolderOptions { policy: args.policy, ..FolderOptions::default() };
@@ -132,6 +132,7 @@ fn show_folder(
 fn offer(
     client: &Client,
     dir: &Path,
+    known: Option<Folder>,
     devices: &[Device],
     args: &BackupArgs,
 ) -> Result<(), CliError> {
@@ -150,7 +151,7 @@ fn offer(
             &remedy,
         ));
     }
-    let folder = match existing(client, dir, true)? {
+    let folder = match known {
         Some(folder) => folder,
         None => {
             membership::create_for_backup(client, dir, args.exclude_caches)?;

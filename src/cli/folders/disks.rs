@@ -13,14 +13,13 @@ use kith_api::folders::{
 };
 use kith_api::op;
 use kith_api::shapes::{HexId, Shaped};
-use kith_store::replicas::{RecoveryCode, UnfinishedRecovery};
+use kith_store::replicas::RecoveryCode;
 use kith_store::unix_ms;
 use kith_text::pasted::find_all;
 use kith_text::program::KITH;
 use kith_text::{escape, in_shell, quantity, size};
 
 use super::backup::only;
-use super::everyday::existing;
 use super::naming::{SANDBOXED, absolute, is_missing};
 use super::sharing::shown_code;
 use crate::cli::args::{BackupArgs, FolderOptions};
@@ -39,14 +38,15 @@ const LINE_EVERY: Duration = Duration::from_secs(2);
 /// An idle disk that has all files ends the wait after this, which other members may hold up.
 const IDLE_ENOUGH: Duration = Duration::from_secs(3);
 
+/// `known`: the folder, if the directory is one already.
 pub fn back_up(
     client: &Client,
     dir: &Path,
+    known: Option<&Folder>,
     destination: &Path,
     args: &BackupArgs,
     style: TerminalStyle,
 ) -> Result<(), CliError> {
-    let known = existing(client, dir, true)?;
     let ask = AskDiskBackup {
         folder: known.map_or_else(|| absolute(dir), |folder| Ok(folder.key().to_owned()))?,
         to: absolute(destination)?,
@@ -56,7 +56,7 @@ pub fn back_up(
         ..AskDiskBackup::default()
     };
     let mut run = Run { client, ask, json: args.json, new_code: None };
-    let result = run.until_written(dir, destination);
+    let result = run.until_written(destination);
     if args.json && (result.is_ok() || run.new_code.is_some()) {
         let mut json = result
             .as_ref()
@@ -113,7 +113,15 @@ pub fn set_policy(
             ..AskDiskBackup::default()
         };
         // If its backup was deleted, this begins a new one.
-        Run { client, ask, json: false, new_code: None }.begin()?;
+        let done = Run { client, ask, json: false, new_code: None }.begin()?;
+        if done.outcome == DiskBackupOutcome::NeedsCode {
+            return Err(CliError::new(
+                Exit::Failed,
+                format!("cannot change the policy on {}", disk.path),
+                "this device needs its recovery code".into(),
+                &format!("{KITH} backup {} {}", in_shell(folder.key()), in_shell(&disk.path)),
+            ));
+        }
         print_note(&format!(
             "changed the policy on {}; {KITH} folder status NAME shows it",
             disk.path
@@ -148,7 +156,7 @@ impl Run<'_> {
     }
 
     /// Returns the folder when the disk has all of it.
-    fn until_written(&mut self, dir: &Path, destination: &Path) -> Result<Folder, CliError> {
+    fn until_written(&mut self, destination: &Path) -> Result<Folder, CliError> {
         let mut done = self.begin()?;
         loop {
             if let Some(disk) = &done.disk {
@@ -156,12 +164,6 @@ impl Run<'_> {
                     return Err(
                         self.failure(SANDBOXED, "choose a directory that the daemon can see")
                     );
-                }
-                if done.outcome == DiskBackupOutcome::Continued && self.ask.recovery_code.is_some()
-                {
-                    // The directory is a folder from now on, so no recovery may resume in it.
-                    UnfinishedRecovery::end(dir)
-                        .map_err(|error| self.failure(&error.to_string(), ""))?;
                 }
                 if let Ending::Written(folder) = self.follow(disk.id)? {
                     return Ok(*folder);

@@ -29,7 +29,8 @@ pub struct UnfinishedRecovery {
     pub paths: String,
 }
 
-fn note(dir: &Path) -> PathBuf {
+/// Where a directory has its note.
+pub(super) fn note(dir: &Path) -> PathBuf {
     dir.join(format!("{TEMPORARY_PREFIX}recovery"))
 }
 

@@ -189,6 +189,11 @@ fn a_new_computer_recovers_and_goes_on_with_the_same_backup() {
         mentions(&status["notices"], "enter its recovery code")
     });
     assert_eq!(laptop.read("added"), None);
+    let refused = laptop.try_folder(&["set", "notes", "--keep", "1d"]);
+    assert!(
+        refused.code == Some(1) && refused.stderr.contains("needs its recovery code"),
+        "{refused:?}"
+    );
     let done = given_code(&laptop, &["backup", "notes", &from]);
     assert!(done.code == Some(0) && done.stdout.contains("not applied here: added"), "{done:?}");
     laptop.folder(&["verify", "notes", "--removed", "keep"]);
@@ -214,6 +219,33 @@ fn what_was_edited_and_deleted_since_a_recovery_does_not_stop_the_backup() {
     wait(&new);
     assert_eq!((new.files().len(), restored(&laptop, &undo)), (4, new.files()));
     assert_eq!(new.read("thesis.odt").as_deref(), Some("edited\n"));
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_backup_does_not_go_on_before_the_recovery_has_finished() {
+    let (mut laptop, undo) = laptop();
+    laptop.write("film", noise(1, 2_000 * KIB));
+    wait(&laptop);
+    laptop.crash();
+    let new = alone("new");
+    fs::copy(laptop.at(CODE), new.at(CODE)).unwrap();
+    let pack = replica_in(&undo, "notes").join("data-00000000.pack");
+    let whole = fs::read(&pack).unwrap();
+    fs::write(&pack, &whole[..whole.len() / 2]).unwrap();
+    assert_eq!(try_restore(&laptop, &new.path(""), &undo, &[]).code, Some(1));
+    fs::write(&pack, whole).unwrap();
+
+    let go_on = || given_code(&new, &["backup", "notes", &undo.display().to_string()]);
+    let refused = go_on();
+    assert!(
+        refused.code == Some(1) && refused.stderr.contains("its recovery is unfinished"),
+        "{refused:?}"
+    );
+    assert_eq!(try_restore(&laptop, &new.path(""), &undo, &[]).code, Some(0));
+    let done = go_on();
+    assert!(done.code == Some(0) && !done.stdout.contains("not applied"), "{done:?}");
+    assert_eq!((undo.read_dir().unwrap().count(), new.files()), (1, laptop.files()));
 }
 
 #[test]

@@ -102,7 +102,7 @@ impl fmt::Display for ReplicaTrouble {
             ReplicaTrouble::Removed => f.write_str("it was removed, replaced or dropped with its admin, so the folder has no replica until it is shared with --encrypted again"),
             ReplicaTrouble::Unreadable(count, paths) => write!(f, "it lacks {} that cannot be read here: {}", quantity(*count as u64, "file"), some_of(*count, paths)),
             ReplicaTrouble::Unvouched(count, paths) => write!(
-                f, "it has {} of a removed or restricted device, not applied here: {}", quantity(*count as u64, "change"), some_of(*count, paths)),
+                f, "it has {} of a lost, removed or restricted device, not applied here: {}", quantity(*count as u64, "change"), some_of(*count, paths)),
             ReplicaTrouble::Incident(Incident::RolledBack) => f.write_str(
                 "its storage was rolled back or cut short. Members upload their files again, but some history is lost; check its disk"),
             ReplicaTrouble::Incident(Incident::Damaged) => f.write_str(

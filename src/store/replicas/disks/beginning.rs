@@ -16,8 +16,11 @@ use super::destination::directory_name;
 use super::finding::{Location, list_mounts};
 use super::{Backup, BackupOnDisk, DiskError, DiskStore, DiskUser, USUAL_NAME, backups_in};
 use crate::random_secret;
-use crate::replicas::ReplicaDirectory;
 use crate::replicas::directory::{disk_denial, unless_missing};
+use crate::replicas::{ReplicaDirectory, unfinished};
+
+/// The directories that systems keep for mount points.
+const MOUNT_DIRECTORIES: [&str; 4] = ["/media", "/mnt", "/run/media", "/Volumes"];
 
 /// What the user asks for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -84,18 +87,30 @@ pub fn resolved_destination(destination: &Path) -> Result<PathBuf, DiskError> {
     path.ok_or_else(|| DiskError::NoParent(parent.to_owned()))
 }
 
+/// Whether a path, whose mount is at `mounted_at`, lies in a directory in which nothing is mounted
+/// for it.
+fn lacks_mount(path: &Path, mounted_at: &Path, directory: &Path) -> bool {
+    path.starts_with(directory) && !mounted_at.starts_with(directory)
+}
+
+/// The directory for mount points in which a path should be on a disk, but is not.
+pub(super) fn unmounted_directory(path: &Path, mounted_at: &Path) -> Option<&'static Path> {
+    MOUNT_DIRECTORIES.map(Path::new).into_iter().find(|usual| lacks_mount(path, mounted_at, usual))
+}
+
 impl DiskStore {
     fn survey(&self, request: &DiskRequest) -> Result<Surveyed, DiskError> {
         let path = resolved_destination(&request.destination)?;
         let backups = backups_in(&path).map_err(DiskError::at(&path))?;
         let mounts = list_mounts()?;
         let list = self.state.lock().list.clone();
-        let mounted_at = mounts.of(&path).map(|mount| &mount.point);
-        for point in list.backups.values().map(|backup| backup.location.mount_point()) {
-            let is_empty = mounted_at.is_some_and(|at| *at != point && point.starts_with(at));
-            if path.starts_with(&point) && is_empty {
-                return Err(DiskError::NotMounted(point));
-            }
+        let mounted_at = mounts.of(&path).map_or(&path, |mount| &mount.point);
+        let mut known = list.backups.values().map(|backup| backup.location.mount_point());
+        if let Some(point) = known.find(|point| lacks_mount(&path, mounted_at, point)) {
+            return Err(DiskError::NotMounted(point));
+        }
+        if let Some(usual) = unmounted_directory(&path, mounted_at).filter(|_| backups.is_empty()) {
+            return Err(DiskError::NeverMounted(usual.into()));
         }
         let fits = |code: &CodeKeys| backups.iter().any(|backup| backup.charter.has_code(code));
         let code = match request.code.as_ref().map(CodeKeys::of) {
@@ -113,6 +128,10 @@ impl DiskStore {
         folders: &BTreeSet<FolderId>,
         request: &DiskRequest,
     ) -> Result<DiskPlan, DiskError> {
+        let note = unfinished::note(dir);
+        if note.exists() {
+            return Err(DiskError::Unrecovered(note));
+        }
         let Surveyed { backups, code: keys, .. } = self.survey(request)?;
         let mut others =
             backups.iter().filter(|one| !folders.contains(&one.charter.terms().folder));

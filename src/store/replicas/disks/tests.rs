@@ -154,3 +154,15 @@ proptest! {
         prop_assert_eq!(Charter::read(&directory), None);
     }
 }
+
+#[test]
+fn a_destination_among_mount_points_needs_a_mount() {
+    let unmounted = |path: &str, mounted_at: &str| {
+        beginning::unmounted_directory(path.as_ref(), mounted_at.as_ref()).and_then(Path::to_str)
+    };
+    assert_eq!(unmounted("/media/usb/kith", "/"), Some("/media"));
+    assert_eq!(unmounted("/run/media/me/usb", "/run"), Some("/run/media"));
+    assert_eq!(unmounted("/media/usb/kith", "/media/usb"), None);
+    assert_eq!(unmounted("/mnt/kith", "/mnt"), None);
+    assert_eq!(unmounted("/mnt2/undo", "/"), None);
+}
