@@ -311,8 +311,11 @@ pub fn restore(flags: &Flags, args: &RestoreOrRecoverArgs) -> Result<(), CliErro
     let found = daemon::find(flags)
         .map(Client::to)
         .and_then(|client| Ok((client.call(&op::folders())?, client)));
+    // `--folder` may name a backup that the folder here does not use.
+    let is_meant = |one: &Folder| args.folder.as_ref().is_none_or(|name| *name == one.name);
     if let Ok((all, client)) = &found
-        && (wanted.removed || path.is_some_and(|path| naming::folder_of(all, path).is_some()))
+        && (wanted.removed
+            || path.and_then(|path| naming::folder_of(all, path)).is_some_and(is_meant))
     {
         if args.from.is_some() {
             print_note(
@@ -349,12 +352,15 @@ pub fn restore(flags: &Flags, args: &RestoreOrRecoverArgs) -> Result<(), CliErro
             && path.is_some_and(Path::is_dir);
         let at = wanted.at.clone().or((is_copy || deleted.is_some()).then(|| "now".into()));
         let restored = history::restore(client, &RestoreArgs { at, ..wanted.clone() });
-        return restored.map_err(|error| {
-            match folder.and_then(|one| missing_history(one, &error)) {
-                Some(remedy) => error.trying(remedy),
-                None => error,
-            }
-        });
+        let (Err(error), Some(folder)) = (&restored, folder) else { return restored };
+        // The restore may have found a disk that was just plugged in.
+        let all = client.call(&op::folders())?.folders;
+        let folder = all.iter().find(|one| one.key() == folder.key()).unwrap_or(folder);
+        let remedy = missing_history(folder, error).or(deleted.map(|folder| {
+            let dir = in_shell(folder.key());
+            format!("if no other device has them, go on without them: {KITH} folder confirm {dir}")
+        }));
+        return restored.map_err(|error| remedy.into_iter().fold(error, CliError::trying));
     }
     if let Some(source) = args.from.clone() {
         let dir = wanted.to.clone().or(wanted.path.clone());
@@ -421,7 +427,9 @@ fn fetch_again(client: &Client, folder: &Folder) -> Result<(), CliError> {
     let members = folder.members.iter().filter(|one| is_in_reach(one));
     let members = members.map(|one| one.id.0.to_string()).collect();
     let wait = AskFolderWait { folder: Some(key), members, timeout_ms, allow_only_here: true };
-    client.call(&op::wait_for_folders(&wait)).map(drop)
+    client.call(&op::wait_for_folders(&wait))?;
+    print_note(&format!("{} is back; checking whether anything else needs a restore", folder.name));
+    Ok(())
 }
 
 fn undo_advice(dir: &str) -> String {

@@ -426,7 +426,7 @@ mod tests {
         insta::assert_snapshot!(folders(&all, TerminalStyle::default()), @r#"
         NAME   PATH                    STATE    FILES  SIZE     WITH
         notes  /srv/bob's node status  missing  1204   310 MiB  bob   1 conflict copy
-          ! notes: stopped, because its directory is missing: it was moved, emptied or unmounted
+          ! notes: stopped, because its directory is missing: it was deleted, moved, emptied or unmounted
               mount its disk; syncing resumes by itself
               to use its new location: kith folder move "/srv/bob's node status" DIR
               to download it again: kith folder revert "/srv/bob's node status"

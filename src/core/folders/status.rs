@@ -147,7 +147,7 @@ impl FolderRow {
 pub enum StopReason {
     /// The root or its marker is missing: it was moved, removed or unmounted. `folder move` points the folder at its
     /// new place, `folder revert` downloads it again, and `folder confirm` deletes its files everywhere.
-    #[display("its directory is missing: it was moved, emptied or unmounted")]
+    #[display("its directory is missing: it was deleted, moved, emptied or unmounted")]
     RootMissing,
     /// `.kithignore` exists but cannot be read, for this reason.
     #[display("its ignore rules (.kithignore) cannot be read: {_0}")]

@@ -279,6 +279,15 @@ fn a_directory_that_only_has_the_name_of_a_backup_does_not_join_it() {
     desk.write("other", "mine");
     assert_eq!(given_code(&desk, &["backup", "notes", &undo.display().to_string()]).code, Some(0));
     assert_eq!((undo.read_dir().unwrap().count(), desk.files().len()), (2, 1));
+
+    // The other backup can still be asked for by name.
+    let id = text(&backups(&desk)[0]["id"])[..8].to_owned();
+    let mut names = undo.read_dir().unwrap().map(|entry| entry.unwrap().file_name());
+    let other = names.find(|name| !name.to_string_lossy().ends_with(&id)).unwrap();
+    let (from, other) = (undo.display().to_string(), other.to_string_lossy());
+    let args = ["restore", "notes", "--to", "copy", "--from", &from, "--folder", &other];
+    let done = given_code(&desk, &args);
+    assert_eq!((done.code, files_in(&desk.at("copy"))), (Some(0), laptop.files()), "{done:?}");
 }
 
 #[test]

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::on_disks::{back_up, backups, given_code, replica_in, restored, try_restore};
 use super::{CODE, KIB, on_a_list};
 use crate::common::clock::{Clock, DAY, HOUR, MINUTE};
-use crate::common::{LONG, control, desktop, wait_until};
+use crate::common::{LONG, control, desktop, wait_or_say, wait_until};
 use crate::folders::machine::{Machine, list, mentions, noise, running, share, stopped, walk};
 use crate::folders::mounts::{Disk, text};
 
@@ -226,6 +226,39 @@ fn system_any_member_uses_a_disk_that_is_plugged_in_there_and_a_stranger_does_no
     desk.stop();
     laptop.start();
     laptop.until_has("thesis.odt", "from the desk");
+
+    // The desk hears from the laptop what the disk has got since.
+    laptop.write("later", "from the laptop");
+    back_up(&laptop, "notes", &destination, &[]);
+    disk.unplug();
+    desk.start();
+    desk.until_has("later", "from the laptop");
+    let shown = || desk.node().tell(&["backup"]);
+    wait_or_say(
+        "the desk knows",
+        || shown().contains("has all changes"),
+        || shown() + &desk.node().tell(&["backup", "--json"]),
+    );
+}
+
+#[test]
+#[ignore = "system: needs root"]
+fn system_a_deleted_folder_goes_on_without_the_file_that_its_disk_never_got() {
+    let [laptop] = running(["laptop"]);
+    let Some((disk, destination)) = backed_up(&laptop, Disk::external) else { return };
+    disk.unplug();
+    laptop.write("unsaved", "gone");
+    laptop.folder(&["rescan", "notes"]);
+    fs::remove_dir_all(laptop.path("")).unwrap();
+    laptop.until_state("missing");
+    disk.plug_in();
+    wait_until("the disk is found", || backups(&laptop)[0]["replica"]["disk"]["attached"] == true);
+    let done = laptop.node().ask(&["restore", "notes", "--from", text(&destination)]);
+    assert!(done.code == Some(1) && done.stderr.contains("folder confirm"), "{done:?}");
+    laptop.folder(&["confirm", "notes"]);
+    back_up(&laptop, "notes", &destination, &[]);
+    assert_eq!(laptop.read("thesis.odt").as_deref(), Some("first"));
+    assert_eq!(restored(&laptop, &destination), laptop.files());
 }
 
 #[test]

@@ -88,7 +88,7 @@ pub enum DiskError {
     #[error("no disk is mounted in {}; plug it in and mount it, or keep an undo elsewhere", .0.display())]
     NeverMounted(PathBuf),
     /// The backup would take the files that are not written yet for deleted.
-    #[error("its recovery is unfinished; repeat that command, or delete {} to go on without the missing files", .0.display())]
+    #[error("its recovery is unfinished; repeat that command first, and delete {} only if damage keeps it incomplete", .0.display())]
     Unrecovered(PathBuf),
     #[error("this is not the current recovery code of the backups there")]
     WrongCode,

@@ -77,13 +77,18 @@ impl Copies {
         replicas: &Replicas,
         unix_ms: u64,
     ) {
-        // Another member may have had it since.
         let told = self.memo.observations.get(&backup.replica);
-        let is_equal = told
-            .is_some_and(|one| one.summary.digest == Some(folder.index.digest() & SHORT_DIGEST));
-        let has_all = is_equal || replicas.backlog(disk, folder) == Some(0);
+        let has_all = self.is_told_equal(&backup.replica, folder)
+            || replicas.backlog(disk, folder) == Some(0);
         let told_ms = told.and_then(|one| one.backup_ms).unwrap_or(0).min(unix_ms);
         backup.since_ms = if has_all { unix_ms } else { backup.since_ms.max(told_ms) };
+    }
+
+    /// Whether a disk is known to have this very index. Another member may have had it since it was
+    /// here.
+    pub(super) fn is_told_equal(&self, disk: &NodeId, folder: &FolderView) -> bool {
+        let digest = Some(folder.index.digest() & SHORT_DIGEST);
+        self.memo.observations.get(disk).is_some_and(|one| one.summary.digest == digest)
     }
 
     /// A replica has all that was in the index at one time, and all that was saved before another.

@@ -345,6 +345,11 @@ impl Copies {
         for holder in &mut row.members {
             holder.observed = memo.observations.get(&holder.id).cloned().unwrap_or_default();
             holder.lacks_files = memo.exposure.lacks_files(&holder.id, folder.index);
+            let is_away = replicas.get(&holder.id).is_some_and(Replica::is_away);
+            if is_away && self.is_told_equal(&holder.id, folder) {
+                holder.backlog = Some(0);
+                holder.lacks_files = false;
+            }
             if folder.members.contains_key(&holder.id) || replicas.is_source(&holder.id) {
                 holder.observed.summary.heard_ms = row.now_ms;
             }
