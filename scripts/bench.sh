@@ -31,6 +31,7 @@ usage: scripts/bench.sh summary [--baseline PATH] [--rounds R]   the table of do
        scripts/bench.sh members [--help for more]   the member list: join time, removal time, memory
        scripts/bench.sh offline [--help for more]   offline members: time from a start or wake, memory, idle traffic
        scripts/bench.sh health [--baseline PATH]   health reports: time to another device, flapping, idle traffic
+       scripts/bench.sh discovery [--asleep SECONDS]   global discovery: traffic, wake-ups, time to a connection
        scripts/bench.sh hash [--help for more]
        scripts/bench.sh mail [--help for more]
 
@@ -103,7 +104,7 @@ if [[ $1 == summary ]]; then
 fi
 
 [[ $1 != path ]] || set -- pieces --what path "${@:2}"
-[[ $1 != health ]] || set -- offline --what health "${@:2}"
+[[ $1 != health && $1 != discovery ]] || set -- offline --what "$@"
 [[ $1 != start ]] || set -- mail --only kith --what start --rounds 1 "${@:2}"
 
 if [[ $1 == pieces ]]; then

@@ -6,6 +6,7 @@ NEEDS=(cc:gcc openssl:openssl ip:iproute2 nft:nftables iptables:iptables curl:cu
     mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs mkfs.exfat:exfatprogs mount.exfat-fuse:exfat-fuse setpriv:util-linux script:bsdutils mount:mount python3:python3 shellcheck:shellcheck unzip:unzip man:man-db
     bindfs:bindfs faketime:faketime setfacl:acl rsync:rsync groff:groff-base mandoc:mandoc zsh:zsh fish:fish
     fuser:psmisc git:git sqlcipher:sqlcipher ssh:openssh-client /usr/sbin/sshd:openssh-server
+    /usr/sbin/miniupnpd:miniupnpd-nftables
     systemd-analyze:systemd) # not systemd-sysv: nothing is started or replaced
 # Without these, some tests or steps are skipped.
 OPTIONAL_NEEDS=(busybox:busybox dpkg-deb:dpkg zip:zip)
@@ -25,6 +26,10 @@ has_yaml() {
     return 1
 }
 
+has_libtorrent() {
+    /usr/bin/python3 -c 'import libtorrent' 2>/dev/null
+}
+
 install_needs() { # FOR_WINDOWS FOR_WINE
     local for_windows=$1 for_wine=$2 missing lack as_root='' needs=("${NEEDS[@]}")
     can_install_packages && as_root=1 && needs+=("${OPTIONAL_NEEDS[@]}")
@@ -36,6 +41,7 @@ install_needs() { # FOR_WINDOWS FOR_WINE
     # Chromium needs a font to draw text.
     has_browser || missing+=(chromium fonts-dejavu-core)
     has_yaml || missing+=(python3-yaml)
+    has_libtorrent || missing+=(python3-libtorrent)
     python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
     # Debian's Node.js is too old.
     lack=$(node_js_lack)

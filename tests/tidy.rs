@@ -144,7 +144,7 @@ const MAY_KNOW: [(&str, &str); 7] = [
     (
         "cli",
         "api settings store mesh pieces mail text actors streams os members net wire hooks link \
-         backoff health",
+         backoff health discovery",
     ),
     ("daemon", "actors api cli logs mail mesh net alarms settings store text wire os members"),
 ];

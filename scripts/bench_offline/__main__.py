@@ -6,6 +6,8 @@ idle    Memory and sent bytes of two idle members, with and without offline memb
         directory, with addresses that do not answer.
 health  The time from a detected problem until another member lists it, how much of a flapping problem is sent, and the
         idle traffic of three members.
+discovery  Global discovery, with 200 libtorrent nodes of which a fifth are silent, 100 ms away: the traffic and
+        wake-ups of a desk while a laptop sleeps, and the time from its wake behind another router to a connection.
 
 Run it as scripts/bench.sh offline. KITH_NODE=PATH measures that program, and nothing is compiled.
 """
@@ -22,6 +24,7 @@ import time
 from pathlib import Path
 
 from cards import add_members
+from discovery import discovery
 from health import health
 from lan import TIMEOUT, Lan, Machine, wait
 
@@ -140,18 +143,20 @@ def main() -> None:
     parser = argparse.ArgumentParser(
         prog="scripts/bench.sh offline", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--what", choices=["reach", "idle", "health"], help="only this part")
+    parts = ["reach", "idle", "health", "discovery"]
+    parser.add_argument("--what", choices=parts, help="only this part (all but discovery)")
     parser.add_argument("--baseline", help="another build of kith, for reach and health")
     parser.add_argument("--rounds", type=int, default=4, help="number of starts and of wakes (4)")
     parser.add_argument("--members", type=int, default=1000, help="number of offline members (1000)")
     parser.add_argument("--seconds", type=int, default=60, help="how long idle traffic is counted (60)")
+    parser.add_argument("--asleep", type=int, default=3600, help="seconds of sleep in discovery (3600)")
     args = parser.parse_args()
     if os.getpid() != 1:
         sys.exit("bench: this needs its own namespaces; run scripts/bench.sh offline")
     args.program = os.environ["KITH_NODE"]
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as root:
-        for measure in (reach, idle, health):
-            if args.what in (None, measure.__name__):
+        for measure in (reach, idle, health, discovery):
+            if args.what == measure.__name__ or args.what is None and measure is not discovery:
                 measure(args, Path(root))
     print(f"load average: {os.getloadavg()[0]:.1f}")
 

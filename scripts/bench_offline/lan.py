@@ -75,6 +75,7 @@ class Machine:
         self.state = self.home / ".local/share/kith/home"
         self.process: subprocess.Popen[bytes] | None = None
         self.slept_ns = 0
+        self.suspended_ns = 0
         self.home.mkdir()
         self.clock = self.home / "clock"
         self.clock.write_bytes(bytes(16))
@@ -149,18 +150,32 @@ class Machine:
             self.process = None
 
     def sleep(self, seconds: float) -> None:
-        """Suspends the machine: it receives nothing, and its monotonic clock stands still while the others go on."""
+        self.suspend()
+        time.sleep(seconds)
+        self.resume(self.lan.name)
+
+    def suspend(self) -> None:
+        """The machine receives nothing, and its monotonic clock stands still while the others go on."""
         assert self.process
         self.process.send_signal(signal.SIGSTOP)
         os.waitpid(self.process.pid, os.WUNTRACED)
-        begun_ns = time.monotonic_ns()
+        self.suspended_ns = time.monotonic_ns()
         ip(f"link set {self.name} nomaster")
-        time.sleep(seconds)
-        ip(f"link set {self.name} master {self.lan.name}")
-        self.slept_ns += time.monotonic_ns() - begun_ns
+
+    def resume(self, switch: str) -> None:
+        assert self.process
+        ip(f"link set {self.name} master {switch}")
+        self.slept_ns += time.monotonic_ns() - self.suspended_ns
         with open(self.clock, "r+b") as clock:
             clock.write(struct.pack("qq", 0, -self.slept_ns))
         self.process.send_signal(signal.SIGCONT)
+
+    def wake_ups(self) -> int:
+        """How often the threads of the daemon have waited so far."""
+        assert self.process
+        threads = Path(f"/proc/{self.process.pid}/task").glob("*/status")
+        lines = [line for thread in threads for line in thread.read_text().splitlines()]
+        return sum(int(line.split()[1]) for line in lines if line.startswith("voluntary_ctxt_switches"))
 
     def private_kib(self) -> int:
         assert self.process

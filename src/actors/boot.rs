@@ -85,7 +85,7 @@ pub struct Boot {
     pub folders: FolderStore,
     /// The encrypted replicas on this node.
     pub replicas: ReplicaStore,
-    /// This node's key, for the replicas of its folders.
+    /// This node's key, for the replicas of its folders and for global discovery.
     pub replica_key: SecretKey,
     pub downloads: Option<PathBuf>,
     /// Publishes files and transfers.

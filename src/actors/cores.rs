@@ -2,6 +2,7 @@
 
 use actix::Recipient;
 use kith_core::wiring::Signal;
+use kith_discovery::GlobalDiscovery;
 use kith_folders::Folders;
 use kith_mail::courier::Courier;
 use kith_members::Members;
@@ -26,6 +27,7 @@ pub struct Cores {
     pub forwarder: Recipient<Tell<Forwarder>>,
     pub folders: Recipient<Tell<Folders>>,
     pub members: Recipient<Tell<Members>>,
+    pub discovery: Recipient<Tell<GlobalDiscovery>>,
 }
 
 impl Cores {
@@ -51,6 +53,7 @@ impl Cores {
             Signal::Courier(event) => send(&self.courier, event, link, must_arrive),
             Signal::Forwarder(event) => send(&self.forwarder, event, link, must_arrive),
             Signal::Members(event) => send(&self.members, event, link, must_arrive),
+            Signal::Discovery(event) => send(&self.discovery, event, link, must_arrive),
             Signal::Folders(event) => send(&self.folders, event, link, must_arrive),
         }
     }

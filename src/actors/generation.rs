@@ -131,6 +131,7 @@ impl Generation {
             home: boot.home.clone(),
             identity: boot.identity.clone(),
             crypto: crypto.clone(),
+            key: boot.replica_key.clone(),
             shared: shared.clone(),
             view: boot.view.clone(),
             voice: boot.voice.clone(),

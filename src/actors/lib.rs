@@ -17,6 +17,7 @@ mod folders;
 mod forwarder;
 mod gathering;
 mod generation;
+mod global_discovery;
 mod heartbeat;
 pub mod hooks;
 mod lifeline;

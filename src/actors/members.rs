@@ -47,14 +47,22 @@ type Redeemed = Result<Option<Vec<Signed>>, Rejection>;
 /// The state that this actor keeps beside its core. The core answers each job, and limits their number.
 pub struct MembersDriver {
     ports: Ports,
+    /// The setting of global discovery at the start.
+    discovery_choice: Option<bool>,
     last_job: u64,
     commands: BTreeMap<u64, oneshot::Sender<Result<CommandOutcome, ListRefusal>>>,
     newcomers: BTreeMap<u64, oneshot::Sender<Redeemed>>,
 }
 
 impl MembersDriver {
-    pub fn new(ports: Ports) -> MembersDriver {
-        MembersDriver { ports, last_job: 0, commands: BTreeMap::new(), newcomers: BTreeMap::new() }
+    pub fn new(ports: Ports, settings: &Settings) -> MembersDriver {
+        MembersDriver {
+            ports,
+            discovery_choice: settings.network.discovery.global.choice(),
+            last_job: 0,
+            commands: BTreeMap::new(),
+            newcomers: BTreeMap::new(),
+        }
     }
 
     fn next_job(&mut self) -> u64 {
@@ -108,10 +116,12 @@ impl Driver for MembersDriver {
 
     fn started(actor: &mut Members, ctx: &mut Context<Members>) {
         actor.follow_graph(ctx);
+        actor.handle_event(Event::DiscoveryChoice(actor.discovery_choice), ctx);
     }
 
-    /// The only setting, `network.member_list`, needs a restart.
-    fn configure(_: &mut Members, _: &Settings, _: &mut Context<Members>) {}
+    fn configure(actor: &mut Members, settings: &Settings, ctx: &mut Context<Members>) {
+        actor.handle_event(Event::DiscoveryChoice(settings.network.discovery.global.choice()), ctx);
+    }
 
     fn perform(actor: &mut Members, effect: Effect, ctx: &mut Context<Members>) {
         match effect {
@@ -132,7 +142,7 @@ impl Driver for MembersDriver {
                 }
             }
             Effect::Notice(text) => log::info!("{}", tame(&text, NOTICE_COLUMNS)),
-            Effect::Enforce { .. } | Effect::Tags(_) | Effect::NeedLink(_) => {
+            Effect::Enforce { .. } | Effect::Tags(_) | Effect::NeedLink(_) | Effect::Awaited(_) => {
                 actor.ports.cores.tell(wiring::members(effect));
             }
         }

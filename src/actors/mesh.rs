@@ -1,11 +1,13 @@
-//! The actors of the mesh: PeerRegistry, Heartbeat, Topology and Members. A daemon adds the
-//! Supervisor and the services.
+//! The actors of the mesh: PeerRegistry, Heartbeat, Topology, Members and GlobalDiscovery. A daemon
+//! adds the Supervisor and the services.
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
 use actix::{Addr, ArbiterHandle, AsyncContext, Context, Recipient};
+use kith_discovery::GlobalDiscovery as DiscoveryCore;
 use kith_folders::Folders;
+use kith_folders::replica::keys::SecretKey;
 use kith_mail::courier::Courier;
 use kith_members::{Members as MembersCore, SavedMembers};
 use kith_mesh::access::Access;
@@ -25,6 +27,7 @@ use tokio::sync::watch;
 
 use super::connection;
 use super::cores::Cores;
+use super::global_discovery::{DiscoveryDriver, GlobalDiscovery};
 use super::heartbeat::{Heartbeat, HeartbeatDriver};
 use super::lifeline::Lifeline;
 use super::members::{self, Members, MembersDriver};
@@ -58,6 +61,8 @@ pub struct MeshConfig<'a> {
     /// What our card says.
     pub identity: RunIdentity,
     pub crypto: Arc<dyn Crypto + Send + Sync>,
+    /// The same key, to agree on secrets with other devices.
+    pub key: SecretKey,
     pub shared: Arc<LinkContext>,
     /// Publishes the graph.
     pub view: watch::Sender<Arc<View>>,
@@ -112,6 +117,7 @@ pub struct Mesh {
     pub(super) heartbeat: Addr<Heartbeat>,
     pub(super) topology: Addr<Topology>,
     pub(super) members: Addr<Members>,
+    pub(super) discovery: Addr<GlobalDiscovery>,
     /// The addresses of the actors around all cores, also of Exchange, Courier, Forwarder and Folders.
     pub cores: Cores,
     shared: Arc<LinkContext>,
@@ -130,7 +136,10 @@ impl Mesh {
         let (registry, topology) = (registry_ctx.address(), topology_ctx.address());
         let members_ctx = Context::<Members>::new();
         let members = members_ctx.address();
+        let discovery_ctx = Context::<GlobalDiscovery>::new();
+        let discovery = discovery_ctx.address();
         let cores = Cores {
+            discovery: to(&discovery),
             members: to(&members),
             peers: to(&registry),
             failure_detector: to(&heartbeat),
@@ -162,16 +171,27 @@ impl Mesh {
         };
         members_ctx.run(Members::new(
             core,
-            MembersDriver::new(ports),
+            MembersDriver::new(ports, settings),
             &shared,
             lifeline(Child::Members),
         ));
 
-        let access = Access { roster: roster.clone(), hold, ..Access::default() };
+        let home = kith_discovery::LocalNode {
+            me: config.home.me,
+            listen: config.home.listen,
+            start_ms: config.home.start_ms,
+            agree: Box::new(move |other| config.key.agree(other)),
+        };
         // The standard library seeds each `RandomState` from the system's random numbers.
-        let session = RandomState::new().hash_one(generation);
+        let unguessable = || RandomState::new().hash_one(generation);
+        let core = DiscoveryCore::new(home, policy::discovery(settings), unguessable());
+        let driver = DiscoveryDriver::new(cores.clone(), view.clone());
+        let line = lifeline(Child::GlobalDiscovery);
+        discovery_ctx.run(GlobalDiscovery::new(core, driver, &shared, line));
+
+        let access = Access { roster: roster.clone(), hold, ..Access::default() };
         let core = TopologyCore::new(identity, policy::topology(settings), crypto.clone())
-            .with_session(session)
+            .with_session(unguessable())
             .with_tags(settings.tags.clone())
             .with_directory(config.directory, &config.book, access);
         let card = core.card();
@@ -204,7 +224,7 @@ impl Mesh {
         let save_every = settings.network.controller.peer_file_dump_interval;
         let driver = RegistryDriver::new(ports, card, config.alarms, save_every, &shared.cadence);
         registry_ctx.run(PeerRegistry::new(core, driver, &shared, lifeline(Child::Registry)));
-        Mesh { registry, heartbeat, topology, members, cores, shared, crypto, outputs }
+        Mesh { registry, heartbeat, topology, members, discovery, cores, shared, crypto, outputs }
     }
 
     /// What connections use, with the limits from these settings.
@@ -247,6 +267,8 @@ impl Mesh {
         send_unbounded(&to(&self.registry), Configure(settings.clone()));
         send_unbounded(&to(&self.heartbeat), Configure(settings.clone()));
         send_unbounded(&to(&self.topology), Configure(settings.clone()));
+        send_unbounded(&to(&self.members), Configure(settings.clone()));
+        send_unbounded(&to(&self.discovery), Configure(settings.clone()));
     }
 
     pub fn stop(&self) {
@@ -254,5 +276,6 @@ impl Mesh {
         send_unbounded(&to(&self.heartbeat), Stop);
         send_unbounded(&to(&self.topology), Stop);
         send_unbounded(&to(&self.members), Stop);
+        send_unbounded(&to(&self.discovery), Stop);
     }
 }

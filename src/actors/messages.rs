@@ -52,6 +52,7 @@ pub enum Child {
     Heartbeat,
     Topology,
     Members,
+    GlobalDiscovery,
     Disk,
     Exchange,
     Courier,

@@ -213,9 +213,21 @@ impl PeerRegistry {
                 self.interfaces = Some(addrs.clone());
                 self.handle_event(Event::Interfaces(addrs), ctx);
                 self.check_links();
+                self.tell_addresses();
             }
             Ok(_) => {}
             // The core keeps using the addresses that were read last.
+            Err(error) => log::debug!("cannot read the addresses of this machine: {error}"),
+        }
+    }
+
+    /// Tells global discovery where this machine can be dialled.
+    fn tell_addresses(&self) {
+        let home = self.core.home();
+        match interfaces::dialable(home.listen, &home.advertise) {
+            Ok(addrs) => {
+                self.ports.cores.tell([Signal::Discovery(kith_discovery::Event::Addresses(addrs))]);
+            }
             Err(error) => log::debug!("cannot read the addresses of this machine: {error}"),
         }
     }

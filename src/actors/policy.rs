@@ -34,6 +34,18 @@ pub fn peers(settings: &Settings) -> peers::Policy {
     }
 }
 
+pub fn discovery(settings: &Settings) -> kith_discovery::Policy {
+    let network = &settings.network;
+    kith_discovery::Policy {
+        choice: network.discovery.global.choice(),
+        hosts: network.discovery.bootstrap.clone(),
+        // The settings allow only a valid text or an empty one.
+        first_contact: network.discovery.inviter.expose().parse().ok(),
+        has_proxy: network.proxy.get().is_some(),
+        low_power: network.low_power,
+    }
+}
+
 pub fn heartbeats(settings: &Settings) -> failure_detector::Policy {
     let network = &settings.network;
     failure_detector::Policy { low_power: network.low_power, ..network.controller.peers.heartbeats }

@@ -2,6 +2,8 @@
 //!
 //! The Supervisor starts the PortMapper once the PeerRegistry says that a router may be asked, or for an invitation.
 
+use std::net::SocketAddr;
+
 use actix::{
     Actor, ActorContext, ActorFutureExt, AsyncContext, Context, Handler, Recipient, ResponseFuture,
     WrapFuture,
@@ -82,7 +84,16 @@ impl Actor for PortMapper {
                 // If this message is lost, the next renewal reports the state again.
                 try_send(&told, Tell::new(Event::Router(port)));
             };
-            keep_open(request, cadence, tell, refreshes, closed).await;
+            let last_pinhole = std::cell::Cell::new(None);
+            let tell_pinhole = |addr: Option<SocketAddr>| {
+                if last_pinhole.replace(addr) != addr
+                    && let Some(addr) = addr
+                {
+                    log::info!("the router's IPv6 firewall lets connections to {addr} in (PCP)");
+                }
+                try_send(&told, Tell::new(Event::Pinhole(addr)));
+            };
+            keep_open(request, cadence, tell, tell_pinhole, refreshes, closed).await;
         };
         ctx.spawn(keep.into_actor(self).map(|(), _, ctx| ctx.stop()));
     }

@@ -97,6 +97,8 @@ pub fn status() -> Status {
         counters: Default::default(),
         router: None,
         nat: Nat::KeepsPorts,
+        pinhole: None,
+        global_discovery: Default::default(),
         low_power: false,
     }
 }

@@ -6,25 +6,31 @@ use std::time::Duration;
 use kith_api::invitation::Invitation;
 use kith_api::members::{AskInvitation, AskRevoke, IssuedInvitation};
 use kith_api::op;
+use kith_members::invitation::MemberInvitation;
 use kith_mesh::ip_scope::is_public;
+use kith_mesh::peers::DiscoveryState;
 use kith_store::unix_ms;
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::{escape, quantity};
 use qrcode::render::unicode::Dense1x2;
 use qrcode::{EcLevel, QrCode};
 
-use super::args::{Flags, InviteArgs, Limit};
+use super::args::{ConfigVerb, Flags, InviteArgs, Limit};
 use super::client::{Client, Reply};
 use super::error::CliError;
 use super::folders::last_copies::before_removal;
 use super::members::{prompt, succession};
 use super::terminal_style::{TerminalStyle, print, print_aside};
-use super::{daemon, table};
+use super::{config, daemon, table};
 
 /// Black on white from the fixed part of the 256 colors, independent of the terminal's theme.
 const BLACK_ON_WHITE: &str = "\x1b[38;5;16;48;5;231m";
 /// Timeout of the request; longer than the daemon waits for the router.
 const TIMEOUT: Duration = Duration::from_secs(20);
+const OFFER: &str = "\
+None of your devices can be reached from the internet. With global discovery, they still find each
+other from anywhere. It stores encrypted addresses in the BitTorrent DHT, whose nodes are strangers
+and see your IP address. Turn it on for all your devices?";
 
 /// Prints the line to stdout and the explanation to stderr, so that a pipe only gets the line.
 pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<(), CliError> {
@@ -37,7 +43,10 @@ pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<
     if args.json {
         return print(&reply.pretty()?);
     }
-    let invitation = reply.body()?;
+    let mut invitation = reply.body()?;
+    if style.is_for_people() && reach_warning(&invitation).is_some() {
+        offer_global_discovery(flags, &client, &mut invitation)?;
+    }
     let mut beside = String::new();
     if args.qr {
         beside += &picture(&invitation.line, style.color, None);
@@ -60,6 +69,25 @@ pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<
         "On the other device, run {PROGRAM} up followed by the invitation below.\n{beside}"
     ));
     print(&format!("{}\n", invitation.line))
+}
+
+/// Turns global discovery on if the user agrees, and makes the invitation carry it.
+fn offer_global_discovery(
+    flags: &Flags,
+    client: &Client,
+    invitation: &mut Invitation,
+) -> Result<(), CliError> {
+    // Without a member list, an invitation cannot carry it.
+    let Ok(line) = invitation.line.parse::<MemberInvitation>() else { return Ok(()) };
+    let is_open = client.call(&op::status())?.global_discovery == DiscoveryState::Off;
+    if !is_open || !invitation.reachable || prompt::ask_unless_unattended(OFFER)? != Some(true) {
+        return Ok(());
+    }
+    let verb = ConfigVerb::Set { key: "global_discovery".into(), value: "true".into() };
+    config::config(flags, &verb)?;
+    invitation.line = MemberInvitation { global_discovery: true, ..line }.to_string();
+    invitation.global_discovery = true;
+    Ok(())
 }
 
 /// `--list` and `--revoke`
@@ -99,10 +127,13 @@ fn reach_warning(invitation: &Invitation) -> Option<String> {
         Ok(addr) => addr.is_ipv4() && is_public(addr.ip()),
         Err(_) => true,
     };
+    if invitation.global_discovery {
+        return None;
+    }
     if invitation.private_only {
         return Some(format!(
             "It only has private addresses ({}): it works in this local network or VPN, and on a server with a public \
-             address. For other places, see {KITH} doctor.\n",
+             address. For other places, turn on global_discovery, or see {KITH} doctor.\n",
             escape(&invitation.addrs.join(", "))
         ));
     }
@@ -150,6 +181,8 @@ fn about(invitation: &Invitation) -> String {
         );
     } else if let Some(warning) = reach_warning(invitation) {
         text += &warning;
+    } else if invitation.global_discovery {
+        text += "It works from anywhere, and turns global discovery on for the new device.\n";
     }
     if invitation.known_only {
         text += &format!(
@@ -201,6 +234,7 @@ mod tests {
             known_only: false,
             terms: None,
             private_only: false,
+            global_discovery: false,
             router: None,
         }
     }

@@ -6,6 +6,7 @@
 mod contact;
 mod departure;
 mod edit;
+mod far;
 mod redeem;
 mod waiting;
 
@@ -16,6 +17,7 @@ use std::process::Command;
 
 use kith_api::op;
 use kith_base::wire::bounded::{List, Text};
+use kith_discovery::FirstContact;
 use kith_members::invitation::MemberInvitation;
 use kith_members::{ListId, ListSetting, Standing};
 use kith_mesh::invitation::{BadInvitation, DialAddress, Invitation};
@@ -30,6 +32,7 @@ use kith_text::program::PROGRAM;
 use kith_text::{escape, in_shell};
 
 use self::departure::Departure;
+use self::far::FarSearch;
 use self::redeem::Failure;
 pub use self::redeem::NodeKey;
 use self::waiting::Waiting;
@@ -241,6 +244,7 @@ impl OwnNode {
             true => Ok(()),
             false => self.refuse_to_leave(&before, known, standing.as_ref(), command),
         };
+        let mut first_contact = None;
         let (invitation, list) = match line {
             Line::Secret(invitation) => {
                 may_leave()?;
@@ -249,7 +253,10 @@ impl OwnNode {
                 (invitation.clone(), list)
             }
             Line::Member(line) => {
-                let invitation = self.redeem(line, &before, standing.as_ref(), may_leave)?;
+                let key = NodeKey::of(self, &before)?;
+                let invitation = self.redeem(line, &key, &before, standing.as_ref(), may_leave)?;
+                let contact = FirstContact::new(&line.token.0, line.inviter, key.id());
+                first_contact = line.global_discovery.then_some(contact);
                 (invitation, Some(ListSetting::List(line.list)))
             }
         };
@@ -257,7 +264,7 @@ impl OwnNode {
         // After `members reset`, the secret shows that the network is the same. Without a secret, only the list does.
         let leaves = !stays && (replaces || invitation.secret.is_empty() && standing.is_some());
         let departure = leaves.then_some(departure);
-        self.write(&invitation, list, replaces, departure.as_ref())?;
+        self.write(&invitation, list, first_contact, replaces, departure.as_ref())?;
         print(&departure.map(|departure| departure.report()).unwrap_or_default())?;
         Ok(Entered { before, invitation, list })
     }
@@ -315,11 +322,11 @@ impl OwnNode {
     fn redeem(
         &self,
         line: &MemberInvitation,
+        key: &NodeKey,
         settings: &Loaded,
         standing: Option<&Standing>,
         may_leave: impl Fn() -> Result<(), CliError>,
     ) -> Result<Invitation, CliError> {
-        let key = NodeKey::of(self, settings)?;
         let network = &settings.settings.network;
         let has_joined = key.is_saved && network.member_list == ListSetting::List(line.list);
         // A copied disk cannot be told from its original, so a member may only repeat its own join. The exception is a
@@ -340,10 +347,12 @@ impl OwnNode {
                 return Ok(None);
             };
             may_leave()?;
-            Waiting::begin(self, settings, command).map(Some)
+            let port = network.controller.listen.port;
+            let far = FarSearch::new(line, key.id(), port, settings);
+            Waiting::begin(self, settings, command, far).map(Some)
         };
         let name = self.wanted_name(settings);
-        match redeem::redeem(line, &name, &key, settings, approve, wait) {
+        match redeem::redeem(line, &name, key, settings, approve, wait) {
             Ok((welcome, answered)) => {
                 print(&format!("joined as {}\n", escape(&welcome.name)))?;
                 // A private address of another network would be reported as a problem for ever.
@@ -416,6 +425,7 @@ impl OwnNode {
         &self,
         invitation: &Invitation,
         list: Option<ListSetting>,
+        first_contact: Option<FirstContact>,
         replaces: bool,
         departure: Option<&Departure<'_>>,
     ) -> Result<(), CliError> {
@@ -426,6 +436,7 @@ impl OwnNode {
             name: &invitation.network,
             secret: self.environment.is_none().then_some(&*invitation.secret),
             member_list: member_list.as_deref(),
+            first_contact,
             addrs: &addrs,
             replaces,
         };

@@ -382,7 +382,7 @@ mod tests {
         for terminal in [true, false] {
             let style = TerminalStyle { terminal, ..TerminalStyle::default() };
             let text = table(&Config::of(Vec::new(), false), style);
-            assert_eq!(text.contains("download_dir     pieces.dir"), terminal, "{text}");
+            assert_eq!(text.contains("download_dir      pieces.dir"), terminal, "{text}");
         }
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use kith_base::wire::bounded::Blob;
+use kith_discovery::Invited;
 use kith_folders::event as folders;
 use kith_mail::event as courier;
 use kith_mesh::access::Access;
@@ -21,6 +22,7 @@ pub enum Signal {
     Forwarder(forwarder::Event),
     Folders(folders::Event),
     Members(kith_members::Event),
+    Discovery(kith_discovery::Event),
 }
 
 impl Signal {
@@ -31,11 +33,12 @@ impl Signal {
         match self {
             Signal::Peers(event) => {
                 use peers::Event::{
-                    Absent, Graph, LinkAdvice, LinkUse, Members, Silent, SpareLinks,
+                    Absent, Discovery, Graph, LinkAdvice, LinkUse, Members, Silent, SpareLinks,
                 };
                 matches!(
                     event,
                     Absent(_)
+                        | Discovery(_)
                         | Graph(_)
                         | LinkAdvice(_)
                         | LinkUse { .. }
@@ -84,6 +87,7 @@ impl Signal {
                 let link = matches!(event, LinkUp { .. } | LinkDown { .. } | Handshake { .. });
                 link || matches!(event, Access(_) | ClockDoubted(_))
             }
+            Signal::Discovery(_) => true,
             Signal::Folders(event) => {
                 use folders::Event::{Access, LinkDown, LinkUp};
                 matches!(event, LinkUp { .. } | LinkDown { .. } | Access(_))
@@ -101,6 +105,7 @@ pub fn access(access: &Arc<Access>) -> Vec<Signal> {
         Signal::Forwarder(forwarder::Event::Access(access.clone())),
         Signal::Folders(folders::Event::Access(access.clone())),
         Signal::Members(kith_members::Event::Access(access.clone())),
+        Signal::Discovery(kith_discovery::Event::Access(access.clone())),
     ]
 }
 
@@ -118,7 +123,24 @@ pub fn members(effect: kith_members::Effect) -> Vec<Signal> {
         kith_members::Effect::NeedLink(peer) => {
             vec![Signal::Peers(peers::Event::NeedLink { peer, addrs: Vec::new() })]
         }
+        kith_members::Effect::Awaited(awaited) => {
+            let invited =
+                awaited.into_iter().map(|(token, newcomer)| Invited { token: token.0, newcomer });
+            vec![Signal::Discovery(kith_discovery::Event::Invitations(invited.collect()))]
+        }
         _ => Vec::new(),
+    }
+}
+
+/// The events of other cores that an effect of [`kith_discovery`] causes.
+pub fn discovery(effect: kith_discovery::Effect) -> Option<Signal> {
+    use kith_discovery::Effect;
+    match effect {
+        // If lost: the next record of either device reports it again.
+        Effect::Located(location) => Some(Signal::Peers(peers::Event::Located(location))),
+        Effect::State(state) => Some(Signal::Peers(peers::Event::Discovery(state))),
+        // These cause no events of other cores. The caller performs them.
+        Effect::Send { .. } | Effect::CloseSockets | Effect::ResolveHosts => None,
     }
 }
 

@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use kith_mesh::ip_scope::is_link_local;
 pub use kith_mesh::ip_scope::is_public;
-use kith_os::net::{DefaultRoute, is_bridge};
+use kith_os::net::{DefaultRoute, Interface, is_bridge};
 
 /// Maximum number of addresses shown to a user who wants to join from another machine.
 const SHOWN_MAX: usize = 4;
@@ -22,6 +22,16 @@ pub fn link_local_zones() -> io::Result<BTreeSet<u32>> {
     let up = if_addrs::get_if_addrs()?.into_iter().filter(|interface| interface.is_oper_up());
     let scoped = up.filter(|interface| interface.ip().is_ipv6() && is_link_local(interface.ip()));
     Ok(scoped.filter_map(|interface| interface.index).collect())
+}
+
+/// The index of an interface, which is the zone of its link-local addresses.
+pub(crate) fn index_of(interface: &Interface) -> Option<u32> {
+    match interface {
+        Interface::Index(index) => Some(*index),
+        Interface::Name(name) => {
+            if_addrs::get_if_addrs().ok()?.into_iter().find(|one| one.name == *name)?.index
+        }
+    }
 }
 
 /// The addresses at which other machines can dial a node that listens at `listen`, best first: the advertised

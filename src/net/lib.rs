@@ -10,6 +10,7 @@ pub mod buffers;
 pub mod cadence;
 pub mod compressor;
 pub mod counters;
+pub mod dht_sockets;
 pub mod discovery;
 mod goodbye;
 pub mod interfaces;

@@ -16,7 +16,7 @@ pub mod hints;
 mod listen;
 
 use std::io;
-use std::net::{Ipv4Addr, Shutdown, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr};
 use std::time::Duration;
 
 use socket2::{SockRef, Socket};
@@ -59,6 +59,21 @@ impl DefaultRoute {
             Interface::Name(own) => own == name,
             Interface::Index(own) => Some(*own) == index,
         }
+    }
+}
+
+/// The router of the IPv6 route to the internet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Ipv6Router {
+    pub interface: Interface,
+    /// Usually a link-local address.
+    pub gateway: Ipv6Addr,
+}
+
+impl Ipv6Router {
+    /// `None` if there is no such route, if it has no router, or if the routing table cannot be read.
+    pub fn find() -> Option<Ipv6Router> {
+        sys::ipv6_router().filter(|router| !router.gateway.is_unspecified())
     }
 }
 
@@ -125,6 +140,14 @@ pub(crate) fn parse_route_get(output: &str) -> Option<DefaultRoute> {
         interface: Interface::Name(field("interface:")?.trim().to_owned()),
         gateway: field("gateway:").and_then(|gateway| gateway.trim().parse().ok()),
     })
+}
+
+/// The router in the output of `route -n get -inet6 default` on macOS.
+#[cfg(any(test, target_os = "macos"))]
+pub(crate) fn parse_ipv6_route_get(output: &str) -> Option<Ipv6Router> {
+    let gateway = output.lines().find_map(|line| line.trim().strip_prefix("gateway:"))?;
+    let gateway = gateway.trim().split('%').next()?.parse().ok()?;
+    Some(Ipv6Router { interface: parse_route_get(output)?.interface, gateway })
 }
 
 #[cfg(test)]
@@ -222,5 +245,7 @@ mod tests {
         assert_eq!(route.gateway, Some(Ipv4Addr::new(192, 168, 1, 1)));
         assert_eq!(parse_route_get("  interface: utun3\n").unwrap().gateway, None);
         assert_eq!(parse_route_get("route: not in table"), None);
+        let router = parse_ipv6_route_get("    gateway: fe80::1%en0\n  interface: en0\n").unwrap();
+        assert_eq!(router.gateway, Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 1));
     }
 }

@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use kith_discovery::FirstContact;
 use kith_members::ListSetting;
 use kith_mesh::NodeId;
 use kith_mesh::record::HOSTS_MAX;
@@ -59,6 +60,8 @@ pub(super) enum ValueType {
     Proxy,
     /// The id of a member list, `"none"`, or an empty string.
     MemberList,
+    /// What a newcomer keeps of its invitation, or nothing.
+    FirstContact,
     /// Log levels, global and for single modules; bound in bytes.
     Levels {
         most: usize,
@@ -106,6 +109,7 @@ impl ValueType {
                 | ValueType::Secret { .. }
                 | ValueType::Proxy
                 | ValueType::MemberList
+                | ValueType::FirstContact
                 | ValueType::Levels { .. }
                 | ValueType::Path
                 | ValueType::Choice(_)
@@ -114,7 +118,7 @@ impl ValueType {
 
     /// Whether the value must never be shown as it was written.
     pub fn is_secret(&self) -> bool {
-        matches!(self, ValueType::Secret { .. } | ValueType::Proxy)
+        matches!(self, ValueType::Secret { .. } | ValueType::Proxy | ValueType::FirstContact)
     }
 
     /// Describes the type and range, to follow the word "expected".
@@ -142,6 +146,9 @@ impl ValueType {
                 "a URL such as \"http://HOST:3128\" or \"socks5://USER:PASSWORD@HOST:1080\"".into()
             }
             ValueType::MemberList => "32 hex digits, \"none\", or an empty string".into(),
+            ValueType::FirstContact => {
+                "the text that joining has written, or an empty string".into()
+            }
             ValueType::Levels { most } => format!(
                 "levels such as \"info\" or \"warn,kith::net=debug\" (off, error, warn, info, debug, \
                  trace), at most {most} bytes"
@@ -209,6 +216,11 @@ impl ValueType {
             ValueType::MemberList => {
                 let setting = ListSetting::try_from(text.ok_or(None::<String>)?.to_owned());
                 setting.map(|setting| String::from(setting).into()).map_err(|_| None)
+            }
+            ValueType::FirstContact => {
+                let is_valid =
+                    |text: &&str| text.is_empty() || text.parse::<FirstContact>().is_ok();
+                text.filter(is_valid).map(Value::from).ok_or(None)
             }
             ValueType::Path => plain(value, 0, PATH_BYTES_MAX),
             ValueType::Levels { most } => {

@@ -176,6 +176,12 @@ pub struct DiscoverySettings {
     /// Announce this node and find other nodes on the local network by multicast DNS. `Auto`: privately, if there is a
     /// member list.
     pub mdns: Switch,
+    /// Find members through the BitTorrent DHT. `Auto`: if an admin has turned it on.
+    pub global: Switch,
+    /// The hosts through which the DHT is entered: `IP:port` or `host:port`.
+    pub bootstrap: Vec<String>,
+    /// A [`kith_discovery::FirstContact`], or empty.
+    pub inviter: Secret,
 }
 
 /// `[network.link]`

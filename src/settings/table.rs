@@ -97,6 +97,9 @@ pub(super) const ROWS: &[SettingSpec] = &[
     row("network.controller.target.path", Path, Restart),
     row("network.controller.target.connect", Targets { most: 256 }, Restart),
     row("network.discovery.mdns", ValueType::Switch, Applied),
+    row("network.discovery.global", ValueType::Switch, Applied),
+    row("network.discovery.bootstrap", Targets { most: 8 }, Applied),
+    row("network.discovery.inviter", ValueType::FirstContact, Applied),
     row("network.topology.mode", Choice(&["auto", "full", "partial"]), Applied),
     row("network.topology.degree", Whole { least: 4, most: 64 }, Applied),
     row("network.topology.max_conns", Whole { least: 8, most: 128 }, Applied),
@@ -170,6 +173,7 @@ pub const ALIASES: &[(&str, &str)] = &[
     ("upload_limit", "pieces.upload_bytes_per_second"),
     ("relay_limit", "carry.bytes_per_second"),
     ("local_discovery", "network.discovery.mdns"),
+    ("global_discovery", "network.discovery.global"),
     ("log_level", "log.levels"),
 ];
 

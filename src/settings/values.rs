@@ -37,6 +37,13 @@ pub enum Switch {
     Set(bool),
 }
 
+impl Switch {
+    /// What a person has decided.
+    pub fn choice(self) -> Option<bool> {
+        if let Switch::Set(choice) = self { Some(choice) } else { None }
+    }
+}
+
 /// The addresses and host names that a node advertises, in the order of the setting.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]

@@ -17,11 +17,29 @@ pub enum Place {
     RandomPorts,
     /// A home whose router is behind a router of the provider.
     DoubleNat,
-    /// An open host without IPv4. Hosts at all other places have IPv4.
+    /// An open host without IPv4.
     OnlyIpv6,
+    /// A host without IPv4, whose router translates nothing and lets in only answers. Hosts at all
+    /// other places have IPv4.
+    Ipv6Firewall,
 }
 
-/// The open network, 198.51.100.0/24 and 2001:db8::/64.
+impl Place {
+    /// Whether a direct connection is possible: one of the two can be dialled, or both routers keep
+    /// ports.
+    pub fn can_be_direct(self, other: Place) -> bool {
+        use Place::{DoubleNat, Home, Ipv6Firewall, OnlyIpv6, Open, RandomPorts};
+        match (self, other) {
+            (OnlyIpv6 | Ipv6Firewall, OnlyIpv6 | Ipv6Firewall) => true,
+            (OnlyIpv6 | Ipv6Firewall, _) | (_, OnlyIpv6 | Ipv6Firewall) => false,
+            (Open, _) | (_, Open) => true,
+            (RandomPorts, _) | (_, RandomPorts) => false,
+            (Home | DoubleNat, Home | DoubleNat) => true,
+        }
+    }
+}
+
+/// The open network, 198.51.100.0/24 and 2001:db8::/64. Homes have other networks of 2001:db8::/32.
 pub struct Internet {
     hub: Machine,
     hosts: u8,
@@ -52,7 +70,8 @@ impl Internet {
         hub.script(
             "ip link add open type bridge; ip link set open up; ip addr add 198.51.100.1/24 dev open
              ip route add blackhole 10.0.0.0/8; ip route add blackhole 192.168.0.0/16
-             echo 1 >/proc/sys/net/ipv4/ip_forward",
+             ip addr add 2001:db8::1/64 dev open nodad
+             echo 1 >/proc/sys/net/ipv4/ip_forward; echo 1 >/proc/sys/net/ipv6/conf/all/forwarding",
         );
         Some(Internet { hub, hosts: 1 })
     }
@@ -64,7 +83,7 @@ impl Internet {
         let (machine, public) = (Machine::new(), Ipv4Addr::new(198, 51, 100, n));
         let routers = match place {
             Place::Open | Place::OnlyIpv6 => Vec::new(),
-            Place::Home | Place::RandomPorts => vec![Machine::new()],
+            Place::Home | Place::RandomPorts | Place::Ipv6Firewall => vec![Machine::new()],
             Place::DoubleNat => vec![Machine::new(), Machine::new()],
         };
         let outermost = routers.last().unwrap_or(&machine);
@@ -72,6 +91,10 @@ impl Internet {
         self.hub.script(&format!(
             "ip link add p{n} type veth peer name wan netns {pid}; ip link set p{n} master open up"
         ));
+        if place == Place::Ipv6Firewall {
+            self.connect_over_ipv6(&machine, outermost, n);
+            return Host { machine, routers, public };
+        }
         if place != Place::OnlyIpv6 {
             outermost.script(&format!(
                 "ip addr add {public}/24 dev wan; ip link set wan up; ip route add default via 198.51.100.1"
@@ -92,6 +115,31 @@ impl Internet {
         host
     }
 
+    /// Puts a machine into the network 2001:db8:N::/64 of a router.
+    fn connect_over_ipv6(&self, inner: &Machine, router: &Machine, n: u8) {
+        let pid = inner.pid();
+        self.hub.run(&format!("ip route add 2001:db8:{n:x}::/64 via 2001:db8::{n:x}"));
+        router.script(&format!(
+            "echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad; echo 1 >/proc/sys/net/ipv6/conf/all/forwarding
+             ip link set wan up; ip addr add 2001:db8::{n:x}/64 dev wan nodad; ip route add default via 2001:db8::1
+             ip link add lan up type veth peer name wan netns {pid}
+             ip addr add 2001:db8:{n:x}::1/64 dev lan; ip addr add fe80::1/64 dev lan
+             nft -f - <<END
+             table inet filter {{
+                 chain miniupnpd {{ }}
+                 chain through {{
+                     type filter hook forward priority 0; policy drop;
+                     ct state established,related accept; iifname \"lan\" accept; jump miniupnpd;
+                 }}
+             }}
+END"
+        ));
+        inner.script(&format!(
+            "echo 0 >/proc/sys/net/ipv6/conf/wan/accept_dad; ip link set wan up
+             ip addr add 2001:db8:{n:x}::2/64 dev wan; ip route add default via fe80::1 dev wan"
+        ));
+    }
+
     /// Silently drops all packets between a host and the open network.
     pub fn disconnect(&self, host: &Host) {
         self.hub.run(&format!("ip link set p{} nomaster", host.public.octets()[3]));
@@ -107,12 +155,20 @@ impl Internet {
         let ip = host.ipv6();
         host.machine.script(&format!(
             "echo 0 >/proc/sys/net/ipv6/conf/all/disable_ipv6
-             ip link set wan up; ip addr add {ip}/64 dev wan nodad"
+             ip link set wan up; ip addr add {ip}/64 dev wan nodad
+             ip route add 2001:db8::/32 via 2001:db8::1"
         ));
     }
 }
 
 impl Host {
+    /// Gives its outermost router another address in the open network, as a provider does.
+    pub fn readdress(&self, public: Ipv4Addr) {
+        self.routers.last().expect("a router").script(&format!(
+            "ip addr flush dev wan; ip addr add {public}/24 dev wan; ip route add default via 198.51.100.1"
+        ));
+    }
+
     /// The IPv6 address that [`Internet::add_ipv6`] gives to the host.
     pub fn ipv6(&self) -> Ipv6Addr {
         Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, self.public.octets()[3].into())

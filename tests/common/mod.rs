@@ -5,6 +5,7 @@
 
 pub mod clock;
 pub mod control;
+pub mod dht;
 pub mod gateway;
 pub mod internet;
 pub mod letters;
@@ -51,10 +52,20 @@ pub fn wait_until(what: &str, done: impl FnMut() -> bool) {
 }
 
 /// Like [`wait_until`], and adds `state` to the panic message.
-pub fn wait_or_say(what: &str, mut done: impl FnMut() -> bool, state: impl Fn() -> String) {
+pub fn wait_or_say(what: &str, done: impl FnMut() -> bool, state: impl Fn() -> String) {
+    wait_at_most(LONG, what, done, state);
+}
+
+/// Like [`wait_or_say`], for what takes longer.
+pub fn wait_at_most(
+    limit: Duration,
+    what: &str,
+    mut done: impl FnMut() -> bool,
+    state: impl Fn() -> String,
+) {
     let begun = Instant::now();
     while !done() {
-        assert!(begun.elapsed() < LONG, "waited {LONG:?} in vain for: {what}\n{}", state());
+        assert!(begun.elapsed() < limit, "waited {limit:?} in vain for: {what}\n{}", state());
         // Most checks start a process, which takes the processor from the daemons.
         thread::sleep(Duration::from_millis(25).max(begun.elapsed() / 4).min(LONG / 100));
     }

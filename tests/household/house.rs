@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use crate::common::LONG;
 use crate::common::clock::{Clock, MINUTE};
+use crate::common::dht::BOOTSTRAP;
 use crate::household::device::Device;
 use crate::household::judge::{self, Complaints};
 use crate::household::model::{Model, Who};
@@ -51,9 +52,9 @@ impl House {
     pub fn new(network: Network, dir: &Path, program: PathBuf, checks: Option<String>) -> House {
         House {
             devices: Vec::new(),
+            model: Model { has_global_discovery: network.is_closed(), ..Model::default() },
             network,
             clock: Clock::new(dir),
-            model: Model::default(),
             story: Vec::new(),
             dir: dir.into(),
             program,
@@ -94,7 +95,8 @@ impl House {
         let who = self.devices.len();
         self.devices.push(Device::new(self.dir.join(self.name(who)), &self.program, &self.clock));
         self.plug_in(who, site, host, "runs kith up");
-        self.devices[who].set_up(args);
+        let dht: &[&str] = if self.network.is_closed() { &["-s", BOOTSTRAP] } else { &[] };
+        self.devices[who].set_up(&[args, dht].concat());
         self.say(who, &format!("has the id {}", &self.devices[who].id[..8]));
     }
 
@@ -205,7 +207,9 @@ impl House {
                 return;
             }
             if skipped < limit {
-                let tick = if skipped < MINUTE { TICK } else { 10 * TICK };
+                // After a suspend, a search in the DHT begins anew.
+                let is_slow = skipped < MINUTE || self.network.is_closed();
+                let tick = if is_slow { TICK } else { 10 * TICK };
                 (0..3).for_each(|_| self.skip(tick));
                 skipped += 3 * tick;
             } else {

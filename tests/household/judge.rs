@@ -45,7 +45,8 @@ fn message_number(row: &Value) -> usize {
 }
 
 pub fn router(house: &House, who: Who) -> Complaints {
-    let is_missing = house.model.members[who].site == Site::Home && house.address(who).is_none();
+    let can_have = house.model.members[who].site == Site::Home && !house.network.is_closed();
+    let is_missing = can_have && house.address(who).is_none();
     Vec::from_iter(is_missing.then(|| "has not asked the router for a port".into()))
 }
 
@@ -55,8 +56,16 @@ pub fn links(house: &House, who: Who) -> Complaints {
         let id = &house.devices[other].id;
         rows(&peers, "peers").iter().any(|peer| peer["id"] == *id && peer["link"] == "up")
     };
+    let graph = house.devices[who].get("graph");
+    let is_online = |other: Who| {
+        let id = &house.devices[other].id;
+        rows(&graph, "nodes").iter().any(|node| node["id"] == *id && node["state"] == "alive")
+    };
     let mut missing = house.model.running();
-    missing.retain(|other| house.model.must_link(who, *other) && !is_linked(*other));
+    missing.retain(|&other| {
+        house.model.must_link(who, other) && !is_linked(other)
+            || house.model.must_find(who, other) && !is_online(other)
+    });
     missing.iter().map(|other| format!("is not connected to {}", house.name(*other))).collect()
 }
 

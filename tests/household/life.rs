@@ -82,6 +82,9 @@ impl Life<'_> {
     fn begin(&mut self) {
         self.house.model.admit("laptop", Site::Home, None);
         self.house.install(Site::Home, HOSTS.start, &["-s", "label=laptop"]);
+        if self.house.network.is_closed() {
+            self.house.devices[ADMIN].tell(&["config", "set", "global_discovery", "true"]);
+        }
         self.folders().iter().for_each(|folder| self.house.devices[ADMIN].create_folder(folder));
         self.join(NAS, None);
     }
@@ -296,7 +299,10 @@ impl Life<'_> {
         let option = if replaced.is_some() { "--replace" } else { "--name" };
         self.house.say(ADMIN, &format!("runs kith invite {option} {name}"));
         let invitation = self.house.devices[ADMIN].tell(&["invite", option, name]);
-        let site = self.pick_site(name == NAS);
+        let site = match self.pick_site(name == NAS) {
+            Site::Cafe if self.house.network.is_closed() => Site::Office,
+            site => site,
+        };
         let host = self.lease(None);
         let address = self.house.address(ADMIN);
         self.house.model.publish(ADMIN, |card| card.address = address);

@@ -1,5 +1,6 @@
 //! Months in a household, on real daemons with the settings of `kith up`: a NAS that is mostly on, and four machines that
 //! are on a third of the time, at home or elsewhere behind NAT. The NAS is also an encrypted replica of a second folder.
+//! With every third seed, no router opens a port, and the devices use global discovery.
 //!
 //! `life` decides what happens, `model` derives what each device must know by then, and `judge` asks the daemons.
 //! docs/internals/testing.md lists the environment variables.
@@ -37,7 +38,8 @@ fn number(text: &str) -> u64 {
 
 /// Runs one seed, and returns whether it has passed.
 fn passes(seed: u64, steps: u64) -> bool {
-    let Some(network) = Network::new() else { return true };
+    let network = if seed % 3 == 2 { Network::closed() } else { Network::new() };
+    let Some(network) = network else { return true };
     let dir = tempfile::Builder::new().prefix("household-").tempdir().expect("a directory");
     let program = setting("PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_kith").into());
     let program = std::path::absolute(program).expect("a path");
@@ -75,7 +77,7 @@ fn passes(seed: u64, steps: u64) -> bool {
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
 fn system_for_months_members_connect_and_everything_arrives_once_a_path_exists() {
-    let seeds = setting("SEEDS").unwrap_or_else(|| "1".into());
+    let seeds = setting("SEEDS").unwrap_or_else(|| "1-2".into());
     let (first, last) = seeds.split_once('-').unwrap_or((&seeds, &seeds));
     let seeds = number(first)..=number(last);
     assert!(!seeds.is_empty(), "there are no seeds in {seeds:?}");

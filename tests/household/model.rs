@@ -2,6 +2,8 @@
 //! daemons may find more, for example by hole punching.
 //!
 //! - Two devices connect if they are in one LAN, or if one knows the address that the router forwards to the other.
+//! - With global discovery, two members that have each other's cards reach each other, directly or
+//!   through others, unless a router gives each connection a new port.
 //! - Connected devices tell each other all members, cards and file changes.
 //! - Every member is a mailbox for every other, so messages and receipts spread in the same way until they expire.
 
@@ -112,6 +114,7 @@ pub struct Model {
     pub members: Vec<Member>,
     pub changes: Vec<Change>,
     pub messages: Vec<Message>,
+    pub has_global_discovery: bool,
 }
 
 impl Model {
@@ -264,11 +267,22 @@ impl Model {
         a != b && (can_dial(a, b) || can_dial(b, a))
     }
 
+    /// Whether two devices that are on must find each other through the DHT, if in no other way.
+    pub fn must_find(&self, a: Who, b: Who) -> bool {
+        let seeks = |who: Who, other: Who| {
+            self.members[who].site != Site::Cafe
+                && self.knows(who, Fact::Admitted(other))
+                && self.is_sure(who, other, |_| true)
+        };
+        self.has_global_discovery && a != b && seeks(a, b) && seeks(b, a)
+    }
+
     /// The devices that one reaches, directly or through others, and itself.
     pub fn group(&self, who: Who) -> BTreeSet<Who> {
         let mut group = BTreeSet::from([who]);
         while let Some(next) = self.running().into_iter().find(|other| {
-            !group.contains(other) && group.iter().any(|inside| self.must_link(*inside, *other))
+            let reaches = |one: &Who| self.must_link(*one, *other) || self.must_find(*one, *other);
+            !group.contains(other) && group.iter().any(reaches)
         }) {
             group.insert(next);
         }

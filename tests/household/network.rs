@@ -1,7 +1,9 @@
-//! Three LANs behind NAT. Only the router at home opens ports on request.
+//! Three LANs behind NAT. Either the router at home opens ports on request, or none does and there
+//! is a DHT.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
+use crate::common::dht::Dht;
 use crate::common::gateway::{Gateway, Speaks};
 use crate::common::internet::{Host, Internet, Place};
 use crate::common::namespace::Machine;
@@ -18,13 +20,28 @@ pub struct Network {
     gateway: Gateway,
     /// For each site, a router and a switch.
     sites: [Host; 3],
+    dht: Option<Dht>,
     _internet: Internet,
 }
 
 impl Network {
     /// If this process may not create networks, prints a reason and returns `None`.
     pub fn new() -> Option<Network> {
+        Some(Network::of(Internet::new()?, None))
+    }
+
+    /// Like [`Network::new`], but no device can be reached from outside its LAN.
+    pub fn closed() -> Option<Network> {
         let mut internet = Internet::new()?;
+        let dht = Dht::start(&mut internet)?;
+        Some(Network::of(internet, Some(dht)))
+    }
+
+    pub fn is_closed(&self) -> bool {
+        self.dht.is_some()
+    }
+
+    fn of(mut internet: Internet, dht: Option<Dht>) -> Network {
         let sites = [Place::Home, Place::Home, Place::RandomPorts].map(|at| internet.host(at));
         for site in &sites {
             site.machine.script(
@@ -32,8 +49,9 @@ impl Network {
             );
         }
         let home = &sites[Site::Home as usize];
-        let gateway = Gateway::start(&home.routers[0], in_lan(home, 1), home.public, Speaks::Pcp);
-        Some(Network { gateway, sites, _internet: internet })
+        let speaks = if dht.is_some() { Speaks::Refusals } else { Speaks::Pcp };
+        let gateway = Gateway::start(&home.routers[0], in_lan(home, 1), home.public, speaks);
+        Network { gateway, sites, dht, _internet: internet }
     }
 
     /// Connects a machine to a LAN, with `host` as the last number of its address.
@@ -75,10 +93,7 @@ impl Network {
         let mut state = self.gateway.state();
         let [a, b, c, last] = state.public.octets();
         state.public = Ipv4Addr::new(a, b, c, 100 + (last + 1) % 100);
-        self.router().script(&format!(
-            "ip addr flush dev wan; ip addr add {}/24 dev wan; ip route add default via {a}.{b}.{c}.1",
-            state.public
-        ));
+        self.sites[Site::Home as usize].readdress(state.public);
     }
 
     fn router(&self) -> &Machine {

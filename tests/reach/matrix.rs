@@ -32,17 +32,6 @@ const PATIENCE: &str = "20";
 const PORTS: (u16, u16) = (8080, 2080);
 const PAGE: &str = "a page of the other member";
 
-/// Whether a direct link is possible: one of the two can be dialled, or both routers keep ports.
-fn can_be_direct(one: Place, other: Place) -> bool {
-    use Place::{DoubleNat, Home, OnlyIpv6, Open, RandomPorts};
-    match (one, other) {
-        (OnlyIpv6, other) | (other, OnlyIpv6) => other == OnlyIpv6,
-        (Open, _) | (_, Open) => true,
-        (RandomPorts, _) | (_, RandomPorts) => false,
-        (Home | DoubleNat, Home | DoubleNat) => true,
-    }
-}
-
 /// A member of a network of three.
 struct Member {
     place: Place,
@@ -178,7 +167,7 @@ fn try_pair(
         || one.node.sees(&other.node.id) == "alive" && other.node.sees(&one.node.id) == "alive";
     wait_or_say("both know each other", known, logs);
     let mut done = [exchange(&one, &other), exchange(&other, &one)];
-    if can_be_direct(one.place, other.place) {
+    if one.place.can_be_direct(other.place) {
         // At first the link may lead over carol. A direct link replaces it later.
         wait_or_say("a direct link", || way(&one.node, &other.node) == "direct", logs);
     }

@@ -2,6 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+use kith_mesh::peers::PortError;
 use serde_json::Value;
 
 use crate::common::gateway::{Gateway, OpenPort, Speaks};
@@ -171,10 +172,8 @@ fn system_a_router_that_restarts_with_another_address_is_asked_again() {
     wait_for_router(&inside, "an open port", |said| !said["public"].is_null());
 
     let new = Ipv4Addr::new(198, 51, 100, 77);
-    host.routers[0].script(&format!(
-        "ip addr flush dev wan; ip addr add {new}/24 dev wan; ip route add default via 198.51.100.1
-         nft flush map ip home ports"
-    ));
+    host.readdress(new);
+    host.routers[0].run("nft flush map ip home ports");
     {
         let mut state = gateway.state();
         state.ports.clear();
@@ -317,6 +316,20 @@ fn system_a_router_that_adds_no_port_twice_keeps_one_mapping_with_a_fresh_lease(
     assert!(state.added >= 2, "the lease was not renewed");
 }
 
+#[test]
+#[ignore = "system: needs root, for network namespaces"]
+fn system_doctor_notices_an_advertised_address_that_is_no_longer_the_routers() {
+    let Some(mut internet) = Internet::new() else { return };
+    let (host, gateway) = home(&mut internet, Speaks::Upnp);
+    let advertise = format!("network.controller.listen.advertise={}:8100", host.public);
+    let node = host.machine.node("home").set(&advertise).start();
+    assert!(!node.ask(&["doctor"]).stdout.contains("the router's address is"));
+    gateway.state().public = Ipv4Addr::new(198, 51, 100, 77);
+    let said = node.ask(&["doctor"]).stdout;
+    assert!(said.contains("the router's address is 198.51.100.77 now"), "{said}");
+    assert!(gateway.state().ports.is_empty());
+}
+
 /// Tailscale leaked a permanent mapping whenever it could not get the external address (tailscale/tailscale#20781).
 #[test]
 #[ignore = "system: needs root, for network namespaces"]
@@ -325,7 +338,7 @@ fn system_a_router_that_is_offline_is_asked_for_no_port_until_it_is_back() {
     let (host, gateway) = home(&mut internet, Speaks::UpnpForever);
     gateway.state().public = Ipv4Addr::UNSPECIFIED;
     let node = host.machine.node("home").start();
-    assert_eq!(invite(&node)["router"]["why"], "it has no external address: is it online?");
+    assert_eq!(invite(&node)["router"]["why"], PortError::NoAddress.to_string());
     assert!(gateway.state().ports.is_empty());
     gateway.state().public = host.public;
     assert!(renew(&node, &gateway)["public"].is_string());

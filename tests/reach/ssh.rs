@@ -26,7 +26,7 @@ pub fn installed() -> bool {
 }
 
 /// A child process that is killed on drop.
-struct Process(Child);
+pub struct Process(pub Child);
 
 impl Drop for Process {
     fn drop(&mut self) {

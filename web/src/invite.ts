@@ -65,7 +65,7 @@ function show(box: HTMLElement, { line, has_secret, reachable, known_only, priva
       ? "Anyone with this invitation can join your network. Send it only to people you trust."
       : "This network has no secret: anyone who can reach it can join, even without an invitation.",
     !reachable && "Other devices cannot reach this one. Change the setting network.controller.listen.addr.",
-    reachable && private_only === true && "It only has private addresses, so a device elsewhere can join only if it has a public address: it then prints a command to run here. For others, enable UPnP or PCP on the router.",
+    reachable && private_only === true && "It only has private addresses, so a device elsewhere can join only if it has a public address: it then prints a command to run here. For others, turn on global discovery in the settings, or enable UPnP or PCP on the router.",
     known_only && "Only pinned devices may connect, so pin the new device here too.",
   ];
   box.replaceChildren(

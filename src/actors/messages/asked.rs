@@ -6,7 +6,7 @@ use std::time::Duration;
 use actix::Message;
 use kith_mesh::NodeId;
 pub use kith_mesh::peers::DialError;
-use kith_mesh::peers::{Command, Evidence, Nat, PeerProblem, PeerRow, RouterPort};
+use kith_mesh::peers::{Command, DiscoveryState, Evidence, Nat, PeerProblem, PeerRow, RouterPort};
 use kith_mesh::query::{Query, QueryProgress};
 pub use kith_mesh::route::TraceReport;
 use kith_mesh::tags::{Keyword, Tags};
@@ -43,6 +43,9 @@ pub struct RegistryStatus {
     pub router: Option<RouterPort>,
     /// What is known about address translation between this node and the internet.
     pub nat: Nat,
+    /// The address at which the router's IPv6 firewall lets connections in, if it does.
+    pub pinhole: Option<SocketAddr>,
+    pub global_discovery: DiscoveryState,
 }
 
 /// To the PeerRegistry: find the nodes that this text stands for. The text is a label, an address or an IP.

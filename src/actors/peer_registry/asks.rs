@@ -82,6 +82,8 @@ impl Handler<StatusWanted> for PeerRegistry {
             counters: core.counters(),
             nat: core.nat(),
             router: core.router().cloned(),
+            pinhole: core.pinhole(),
+            global_discovery: core.discovery_state(),
         })
     }
 }
@@ -90,7 +92,8 @@ impl Handler<WhyWanted> for PeerRegistry {
     type Result = Vec<Evidence>;
 
     fn handle(&mut self, WhyWanted { peer }: WhyWanted, _: &mut Context<Self>) -> Vec<Evidence> {
-        self.core.evidence(&peer)
+        let advice = self.core.discovery_advice(self.now(), &peer);
+        self.core.evidence(&peer).into_iter().chain(advice).collect()
     }
 }
 

@@ -46,7 +46,7 @@ can_fail!(
     Connection,
     Supervisor
 );
-can_fail!(Discovery, crate::members::Members);
+can_fail!(Discovery, crate::members::Members, crate::global_discovery::GlobalDiscovery);
 
 /// Makes a worker thread panic.
 fn fail<S: Clone + Send + Sync + Unpin + 'static>(workers: &Workers<S>) {
@@ -68,6 +68,7 @@ impl Handler<FailChild> for Supervisor {
             Child::Heartbeat => try_send(&to(&actors.mesh.heartbeat), Fail),
             Child::Topology => try_send(&to(&actors.mesh.topology), Fail),
             Child::Members => try_send(&to(&actors.mesh.members), Fail),
+            Child::GlobalDiscovery => try_send(&to(&actors.mesh.discovery), Fail),
             Child::Disk => try_send(&to(&actors.disk), Fail),
             Child::Exchange => try_send(&to(&actors.exchange), Fail),
             Child::Shelf => fail(&actors.files),

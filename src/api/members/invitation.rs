@@ -53,8 +53,12 @@ pub struct Invitation {
     /// Whether the settings (`network.trust`, `network.allow`) admit only known nodes. If so, an unknown node cannot
     /// join with the invitation alone.
     pub known_only: bool,
-    /// Whether all addresses are private, so that the invitation does not work across the internet.
+    /// Whether all addresses are private and global discovery is off, so that the invitation does not work across the
+    /// internet.
     pub private_only: bool,
+    /// Whether the invitation carries global discovery; absent if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub global_discovery: bool,
     /// The router's response to the request for a forwarded port; absent if no router was asked or it has not answered
     /// yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -249,6 +253,7 @@ async fn write(
         places: List::first_of(places),
     };
     let replacement = issued.as_ref().and_then(|(_, issued)| Replacement::of(issued));
+    let global_discovery = issued.is_some() && registry.global_discovery.is_on();
     let (text, terms) = match issued {
         Some((list, issued)) => {
             let invitation::Invitation { network, places, .. } = line.clone();
@@ -258,6 +263,7 @@ async fn write(
                 inviter: context.facts.id,
                 token: issued.token,
                 places,
+                global_discovery,
             };
             (
                 line.to_string(),
@@ -275,7 +281,8 @@ async fn write(
         line: text,
         reachable,
         known_only: settings.iter().any(admits_known_only),
-        private_only: !line.places.iter().any(DialAddress::may_be_public),
+        private_only: !global_discovery && !line.places.iter().any(DialAddress::may_be_public),
+        global_discovery,
         router: router.as_ref().map(Router::from),
     })
 }

@@ -119,6 +119,8 @@ pub(crate) fn status_of(context: &ApiContext, assessment: &Assessment) -> Status
         counters: registry.counters.iter().copied().map(|(name, n)| (name.into(), n)).collect(),
         router: registry.router.as_ref().map(Router::from),
         nat: registry.nat,
+        pinhole: registry.pinhole,
+        global_discovery: registry.global_discovery,
         low_power: context.view().is_low_power(&facts.id),
     }
 }

@@ -19,7 +19,7 @@ pub use deliveries::{AskReceive, Deliveries, Delivery};
 pub use events::{Ends, FolderEvent, Gone, Level, LogLine, Whole};
 use kith_actors::messages;
 use kith_mesh::NodeId;
-use kith_mesh::peers::{Evidence, Nat};
+use kith_mesh::peers::{DiscoveryState, Evidence, Nat};
 use kith_mesh::tags::Tags;
 use kith_mesh::view::{self, LinkView, NodeView, View};
 pub use letters::{
@@ -168,6 +168,13 @@ pub struct Status {
     /// Whether a router changes the ports of this node's connections.
     #[serde(default)]
     pub nat: Nat,
+    /// The address at which the router's IPv6 firewall lets connections in; absent if it does not.
+    #[cfg_attr(test, schema(value_type = Option<String>, example = json!("[2001:db8::5]:8100")))]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pinhole: Option<SocketAddr>,
+    /// What global discovery is doing.
+    #[serde(default)]
+    pub global_discovery: DiscoveryState,
     /// Whether this node is in low-power mode; absent if it is not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub low_power: bool,

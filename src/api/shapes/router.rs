@@ -49,7 +49,7 @@ pub enum PortProblem {
     Silent,
     /// The router declined, or its answer was invalid.
     Refused,
-    /// The router's own address is private, so there is another router in front of it.
+    /// The router's own address is private or hidden, so there is another router in front of it.
     Private,
 }
 
@@ -64,7 +64,7 @@ impl From<&RouterPort> for Router {
             problem: error.map(|error| match error {
                 PortError::Silent => PortProblem::Silent,
                 PortError::Refused(_) => PortProblem::Refused,
-                PortError::Private(_) => PortProblem::Private,
+                PortError::Private(_) | PortError::NoAddress => PortProblem::Private,
             }),
             why: error.map(ToString::to_string),
         }

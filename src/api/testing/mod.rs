@@ -125,6 +125,8 @@ answers!(
         health: 0,
         counters: vec![("frames_dropped", 3)],
         nat: kith_mesh::peers::Nat::KeepsPorts,
+        pinhole: None,
+        global_discovery: Default::default(),
         router: None,
     }
 );

@@ -37,7 +37,8 @@ async fn status_says_how_we_are() {
       "counters": {
         "frames_dropped": 3
       },
-      "nat": "keeps-ports"
+      "nat": "keeps-ports",
+      "global_discovery": "off"
     }
     "#);
     let (_, lonely) = get(&Fake { lonely: true, ..Fake::default() }, "/api/v1/status").await;

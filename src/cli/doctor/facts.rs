@@ -1,6 +1,6 @@
 //! The facts about a node and its machine. The checks are derived from them.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 use kith_api::folders::Folder;
@@ -31,6 +31,8 @@ pub struct Facts {
     pub listen_problem: Option<String>,
     /// The advertised host names that have no address.
     pub unresolved: Vec<String>,
+    /// The router's public address, if it is none of the IPv4 addresses that are advertised.
+    pub unadvertised: Option<IpAddr>,
     /// The listening sockets; `None` if they cannot be read.
     pub listeners: Option<Vec<ListeningSocket>>,
     /// The processes that use UDP port 5353.

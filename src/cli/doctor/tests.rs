@@ -68,6 +68,7 @@ fn well() -> Facts {
         proxy_variables: Vec::new(),
         listen_problem: None,
         unresolved: Vec::new(),
+        unadvertised: None,
         downloads: downloads("profiles/alice/received", space),
         firewall: None,
         machine: Conditions {
@@ -335,6 +336,17 @@ fn a_member_list_counts_before_the_secret() {
     let mut all = checks::all(&facts);
     all.retain(|check| check.name == "trust");
     assert!(shown(&all, TerminalStyle::default()).contains("only devices on the member list"));
+}
+
+#[test]
+fn global_discovery_is_recommended_only_to_a_device_that_is_cut_off() {
+    let mut facts = well();
+    answers(&mut facts).has_member_list = true;
+    assert!(!wrong(&facts).contains("global_discovery"));
+    answers(&mut facts).status.links = 0;
+    assert!(wrong(&facts).contains("global_discovery"), "{}", wrong(&facts));
+    answers(&mut facts).status.global_discovery = kith_mesh::peers::DiscoveryState::Searching;
+    assert!(!wrong(&facts).contains("global_discovery"));
 }
 
 #[test]

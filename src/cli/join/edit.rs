@@ -1,5 +1,6 @@
 //! Writes the values of a network to a settings file, without changing anything else in the file.
 
+use kith_discovery::FirstContact;
 use toml_edit::{Array, DocumentMut, Item, Table, TableLike, Value};
 
 /// The environment variable that gives a systemd service the secret of its network.
@@ -12,6 +13,8 @@ pub struct NetworkValues<'a> {
     pub secret: Option<&'a str>,
     /// The value for `network.member_list`; `None` leaves it as it is.
     pub member_list: Option<&'a str>,
+    /// The value for `network.discovery.inviter`; `None` removes it.
+    pub first_contact: Option<FirstContact>,
     /// Addresses to dial first.
     pub addrs: &'a [String],
     /// Whether the existing addresses belong to another network.
@@ -28,6 +31,16 @@ pub fn settings(text: &str, network: NetworkValues<'_>) -> Option<String> {
     }
     if let Some(list) = network.member_list {
         before += &put(own, "member_list", list);
+    }
+    match network.first_contact {
+        Some(contact) => {
+            let discovery = section(&mut document, &["network", "discovery"])?;
+            replace(discovery, "inviter", contact.to_string().into());
+        }
+        None => {
+            let discovery = own.get_mut("discovery").and_then(Item::as_table_like_mut);
+            discovery.and_then(|discovery| discovery.remove("inviter"));
+        }
     }
     let target = section(&mut document, &["network", "controller", "target"])?;
     let old = target.get("connect").and_then(Item::as_array).filter(|_| !network.replaces);
@@ -132,9 +145,21 @@ mod tests {
         name: "home",
         secret: Some("hu\"sh"),
         member_list: None,
+        first_contact: None,
         addrs: &[],
         replaces: false,
     };
+
+    #[test]
+    fn the_inviter_of_an_earlier_join_is_replaced_or_removed() {
+        let id = |n| kith_mesh::NodeId([n; 32]);
+        let [old, new] = [1, 2].map(|n| FirstContact::new(&[n], id(n), id(0)));
+        let join = |text, first_contact| settings(text, NetworkValues { first_contact, ..HOME });
+        let first = join("", Some(old)).unwrap();
+        let second = join(&first, Some(new)).unwrap();
+        assert!(second.contains(&new.to_string()) && !second.contains(&old.to_string()));
+        assert!(!join(&second, None).unwrap().contains("inviter"));
+    }
 
     #[test]
     fn what_a_person_wrote_stays() {

@@ -1,6 +1,7 @@
 //! Redeems an invitation to a network with a member list. The invitation is checked before anything is written. The
 //! node's key is saved before the invitation is used, so an interrupted join can be repeated.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use kith_members::frame::{Redemption, Rejection};
 use kith_members::invitation::MemberInvitation;
 use kith_members::statement::Name;
 use kith_members::{HOLD_MAX, Standing};
+use kith_mesh::NodeId;
 use kith_mesh::invitation::DialAddress;
 use kith_mesh::peers::{ConnectionEnd, NEEDS_UPGRADE};
 use kith_mesh::proxy::Proxy;
@@ -105,6 +107,10 @@ impl NodeKey {
             ));
         }
         Ok(key)
+    }
+
+    pub fn id(&self) -> NodeId {
+        self.identity.id()
     }
 
     /// What the stored member list says about this key; none if it is not a member.
@@ -223,7 +229,7 @@ pub struct Found {
 
 /// One run of a join.
 pub struct Attempt<'a> {
-    invitation: &'a MemberInvitation,
+    pub invitation: &'a MemberInvitation,
     shared: LinkContext,
     key: &'a NodeKey,
     proxy: Option<&'a Proxy>,
@@ -272,6 +278,18 @@ impl Attempt<'_> {
     /// Has the invitation checked by whoever has dialled this node.
     pub async fn answer(&self, tcp: TcpStream) -> Result<Sponsor, RedeemError> {
         let asked = Sponsor::accept(&self.shared, &self.key.identity, tcp, self.request(false));
+        timeout(ANSWER_WITHIN, asked).await.unwrap_or(Err(ConnectionEnd::TimedOut.into()))
+    }
+
+    /// Has the invitation checked at an address that global discovery has found.
+    pub async fn connect(&self, addr: SocketAddr) -> Result<Sponsor, RedeemError> {
+        self.ask_patiently(&addr.to_string()).await
+    }
+
+    /// Has the invitation checked by the inviter, which dials our port `port` from `addr`.
+    pub async fn punch(&self, port: u16, addr: SocketAddr) -> Result<Sponsor, RedeemError> {
+        let asked =
+            Sponsor::punch(&self.shared, &self.key.identity, port, addr, self.request(false));
         timeout(ANSWER_WITHIN, asked).await.unwrap_or(Err(ConnectionEnd::TimedOut.into()))
     }
 

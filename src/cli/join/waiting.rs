@@ -6,8 +6,9 @@ use std::net::{SocketAddr, TcpListener};
 use std::pin::pin;
 use std::time::Duration;
 
-use futures_util::StreamExt;
+use futures_util::future::OptionFuture;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use kith_api::op;
 use kith_mesh::peers::ConnectionEnd;
 use kith_net::interfaces::{dialable, is_public};
@@ -19,6 +20,7 @@ use kith_text::in_shell;
 use kith_text::program::{KITH, PROGRAM};
 use tokio::time::sleep;
 
+use super::far::FarSearch;
 use super::redeem::{Attempt, Failure, Found, describe, is_final};
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
@@ -28,6 +30,8 @@ use crate::cli::own_node::OwnNode;
 const WAIT_ON_TERMINAL: Duration = Duration::from_mins(10);
 /// How long a script waits: twice the longest pause of a member that keeps dialling this address.
 const WAIT_IN_SCRIPT: Duration = Duration::from_secs(60);
+/// How long it waits with global discovery, which takes up to a minute and a half.
+const WAIT_FOR_DISCOVERY: Duration = Duration::from_mins(3);
 /// Pause before the addresses of the invitation are tried again.
 const REDIAL_AFTER: Duration = Duration::from_secs(5);
 /// Maximum number of incoming connections that are examined at once.
@@ -38,6 +42,7 @@ pub struct Waiting {
     listener: TcpListener,
     /// What a member has to run.
     command: String,
+    far: Option<FarSearch>,
 }
 
 /// The address on which the daemon will listen; none if its port changes with each start.
@@ -66,7 +71,12 @@ fn cannot_wait(why: impl ToString, remedy: &str) -> CliError {
 impl Waiting {
     /// Takes the node's port. A daemon that has it is stopped, unless it has connections: one of them may carry the
     /// user's session.
-    pub fn begin(node: &OwnNode, settings: &Loaded, command: String) -> Result<Waiting, CliError> {
+    pub fn begin(
+        node: &OwnNode,
+        settings: &Loaded,
+        command: String,
+        far: Option<FarSearch>,
+    ) -> Result<Waiting, CliError> {
         let addr = listen_addr(settings).ok_or_else(|| cannot_wait("it has no fixed port", ""))?;
         if let Some(client) = node.running() {
             if client.call(&op::status())?.links > 0 {
@@ -80,7 +90,7 @@ impl Waiting {
             let remedy = format!("choose another port: {KITH} config set listen.port PORT");
             cannot_wait(format!("cannot listen on {addr}: {error}"), &remedy)
         })?;
-        Ok(Waiting { listener, command })
+        Ok(Waiting { listener, command, far })
     }
 
     /// Waits until a member dials and finds the invitation valid, or an address of the invitation answers after all.
@@ -88,20 +98,22 @@ impl Waiting {
     pub(super) async fn find_sponsor(
         self,
         attempt: &Attempt<'_>,
-        reasons: Vec<String>,
+        mut reasons: Vec<String>,
     ) -> Result<Found, Failure> {
-        let Waiting { listener, command } = self;
+        let Waiting { listener, command, mut far } = self;
         let failed = |error: io::Error| cannot_wait(error, "");
         let listener = tokio::net::TcpListener::from_std(listener).map_err(failed)?;
-        print_note(&format!("cannot reach the inviting device ({})", reasons.join("; ")));
-        print_note(
-            "waiting for it to connect; run there, with the address at which it reaches this device:",
-        );
-        print_note(&format!("  {command}"));
-        if let Some(hint) = hints::INBOUND {
-            print_note(&format!("if that times out, {hint}"));
-        }
-        let limit = if io::stderr().is_terminal() { WAIT_ON_TERMINAL } else { WAIT_IN_SCRIPT };
+        let limit = if far.is_some() {
+            print_note(
+                "looking for the inviting device through global discovery; this can take a minute",
+            );
+            WAIT_FOR_DISCOVERY
+        } else {
+            ask_to_be_dialled(&command, &reasons);
+            if io::stderr().is_terminal() { WAIT_ON_TERMINAL } else { WAIT_IN_SCRIPT }
+        };
+        let mut search =
+            Box::pin(OptionFuture::from(far.as_mut().map(|far| far.find_sponsor(attempt))).fuse());
         let mut deadline = pin!(sleep(limit));
         let mut redial = pin!(redial(attempt));
         let mut callers = FuturesUnordered::new();
@@ -128,14 +140,28 @@ impl Waiting {
                     }
                 },
                 found = &mut redial => return found,
+                Some(found) = &mut search => return found,
                 () = &mut deadline => break,
             }
         }
+        drop(search);
+        reasons.extend(far.map(|far| far.reason().into()));
         let remedy = format!(
             "nothing was changed; check that kith runs on the inviting device, and use the same invitation again. If \
              only this device is reachable, run there while it waits: {command}"
         );
         Err(Failure::Unreachable { reasons, remedy })
+    }
+}
+
+fn ask_to_be_dialled(command: &str, reasons: &[String]) {
+    print_note(&format!("cannot reach the inviting device ({})", reasons.join("; ")));
+    print_note(
+        "waiting for it to connect; run there, with the address at which it reaches this device:",
+    );
+    print_note(&format!("  {command}"));
+    if let Some(hint) = hints::INBOUND {
+        print_note(&format!("if that times out, {hint}"));
     }
 }
 

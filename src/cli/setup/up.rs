@@ -161,7 +161,9 @@ fn wait_for_peers(client: &Client, connect: Option<String>) -> Result<String, Cl
     if let Some(names) = poll(HINT_AFTER, connected)? {
         return Ok(names);
     }
-    if let Some(command) = connect {
+    if client.call(&op::status())?.global_discovery.is_on() {
+        print_note("waiting for global discovery to connect the two devices");
+    } else if let Some(command) = connect {
         print_note("no connection yet; if only this device is reachable, run on the other one:");
         print_note(&format!("  {command}"));
     }

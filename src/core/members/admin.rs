@@ -190,6 +190,7 @@ impl Members {
             !matches!(entry.statement, Statement::Remove { .. })
                 && entry.subject().is_some_and(|id| matters(&id))
                 || entry.statement.as_replica_key().is_some()
+                || matches!(entry.statement, Statement::GlobalDiscovery { .. })
         });
         let statements: Vec<Statement> = carried
             .filter(|entry| !is_about_the_past(&entry.statement) || old.is_by_owner(entry))

@@ -10,6 +10,7 @@ use kith_mesh::view::View;
 
 use super::absences::Absence;
 use super::frame::{MemberFrame, Redemption, Rejection};
+use super::global_discovery::Awaited;
 use super::invitation::{InvitationToken, Issued, Terms};
 use super::owner_key::OwnerKey;
 use super::saved::SavedMembers;
@@ -43,6 +44,8 @@ pub enum Event {
     Access(Arc<Access>),
     /// Whether the clocks of the peers contradict this node's.
     ClockDoubted(bool),
+    /// The setting of global discovery; none if it is left to the list.
+    DiscoveryChoice(Option<bool>),
     /// A command from a person. [`Effect::Answer`] follows.
     Command {
         /// The number that the answer repeats.
@@ -76,6 +79,8 @@ pub enum Effect {
     /// Put these tags on our card.
     Tags(Text<1024>),
     NeedLink(NodeId),
+    /// Whom global discovery must look for besides the members, the latest first.
+    Awaited(Vec<Awaited>),
     /// Write the state and sync it. Only one write is under way at a time.
     Save(Box<SavedMembers>),
     Answer {

@@ -1,6 +1,7 @@
 //! Invitations to a network with a member list. Only the admin that made one redeems it, so single use and expiry need
 //! no agreement between nodes.
 
+use std::fmt;
 use std::str::FromStr;
 
 use data_encoding::HEXLOWER;
@@ -39,8 +40,7 @@ impl InvitationToken {
 }
 
 /// The line that `kith invite` prints. It does not contain the network's secret.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
-#[display("{}", invitation::encode(VERSION, self))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberInvitation {
     pub network: Text<64>,
     pub list: ListId,
@@ -49,6 +49,10 @@ pub struct MemberInvitation {
     pub token: InvitationToken,
     /// Where the inviter, or members that reach it, can be dialled.
     pub places: List<DialAddress, PLACES_MAX>,
+    /// Whether the inviter can be found through global discovery. The text has it only if so, after
+    /// the other fields.
+    #[serde(skip)]
+    pub global_discovery: bool,
 }
 
 impl MemberInvitation {
@@ -59,11 +63,23 @@ impl MemberInvitation {
     }
 }
 
+impl fmt::Display for MemberInvitation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&match self.global_discovery {
+            true => invitation::encode(VERSION, &(self, true)),
+            false => invitation::encode(VERSION, self),
+        })
+    }
+}
+
 impl FromStr for MemberInvitation {
     type Err = BadInvitation;
 
     fn from_str(text: &str) -> Result<MemberInvitation, BadInvitation> {
-        invitation::decode(VERSION, text)
+        match invitation::decode(VERSION, text) {
+            Ok((line, global_discovery)) => Ok(MemberInvitation { global_discovery, ..line }),
+            Err(_) => invitation::decode(VERSION, text),
+        }
     }
 }
 

@@ -13,6 +13,7 @@ mod admin;
 mod charter;
 mod event;
 pub mod frame;
+mod global_discovery;
 mod hold;
 pub mod invitation;
 mod joining;
@@ -47,6 +48,7 @@ use self::absences::Away;
 pub use self::absences::{Absence, Absences};
 pub use self::event::{Command, CommandOutcome, Effect, Event, ListRefusal, Removal};
 use self::frame::MemberFrame;
+use self::global_discovery::Awaited;
 pub use self::hold::HOLD_MAX;
 use self::hold::{Confirmation, Handshakes};
 use self::invitation::Issued;
@@ -117,6 +119,11 @@ pub struct Members {
     saving: Saving,
     /// The generation at which two charters have competed.
     tie: Option<u64>,
+    /// This node's setting of global discovery, and whether it must be compared with the list.
+    discovery_choice: Option<bool>,
+    is_choice_due: bool,
+    /// What [`Effect::Awaited`] has last said.
+    awaited: Vec<Awaited>,
 }
 
 impl Members {
@@ -152,6 +159,9 @@ impl Members {
             repair: Repair::default(),
             relays: BTreeMap::new(),
             tie: None,
+            discovery_choice: None,
+            is_choice_due: false,
+            awaited: Vec::new(),
         };
         members.await_confirmation();
         members.published = members.hold();
@@ -272,6 +282,7 @@ impl Members {
         self.note_contacts();
         self.repair.restart(self.now);
         self.plan_review();
+        self.is_choice_due = true;
         self.saving.changed();
     }
 
@@ -364,6 +375,10 @@ impl Members {
             }
             Event::ClockDoubted(is_doubted) => self.clock_is_doubted = is_doubted,
             Event::Access(access) => self.access = access,
+            Event::DiscoveryChoice(choice) => {
+                self.discovery_choice = choice;
+                self.is_choice_due = true;
+            }
             Event::Command { job, command } => self.command(job, command, out),
             Event::Redeem { job, newcomer, request } => self.redeem(job, newcomer, request, out),
             Event::Saved(result) => self.saved(result, out),
@@ -394,6 +409,10 @@ impl Members {
     fn end_turn(&mut self, out: &mut Vec<Effect>) {
         self.confirmation.expire(self.now, &self.handshakes, &self.graph);
         self.review_invitations(out);
+        if std::mem::take(&mut self.is_choice_due) {
+            self.state_discovery_choice(out);
+        }
+        self.tell_awaited(out);
         if self.published != self.hold() {
             self.published = self.hold();
             out.push(Effect::Enforce { roster: self.roster.clone(), hold: self.published });

@@ -30,10 +30,14 @@ impl Entry {
         NodeId::of_key(&self.signed.key)
     }
 
-    /// The node that it is about; none for a charter.
+    fn is_charter(&self) -> bool {
+        matches!(self.statement, Statement::Charter(_))
+    }
+
+    /// The node that it is about, if any.
     pub fn subject(&self) -> Option<NodeId> {
         match &self.statement {
-            Statement::Charter(_) => None,
+            Statement::Charter(_) | Statement::GlobalDiscovery { .. } => None,
             Statement::Admit(admit) => Some(admit.id),
             Statement::Remove { id, .. } | Statement::Folder { id, .. } => Some(*id),
         }
@@ -49,7 +53,7 @@ impl Entry {
         match self.statement {
             Statement::Charter(_) => 0,
             Statement::Remove { .. } => 1,
-            Statement::Folder { .. } => 2,
+            Statement::Folder { .. } | Statement::GlobalDiscovery { .. } => 2,
             Statement::Admit(_) => 3,
         }
     }
@@ -158,7 +162,7 @@ impl MemberList {
 
     /// The charter and the statements about a node. They prove whether the node is a member.
     pub fn about(&self, node: &NodeId) -> Vec<Signed> {
-        self.select(|_, entry| entry.subject().is_none_or(|id| id == *node))
+        self.select(|_, entry| entry.is_charter() || entry.subject() == Some(*node))
     }
 
     /// The removal of a node, and the charter by which it counts. Nothing if there is no removal.
@@ -168,7 +172,7 @@ impl MemberList {
         if !self.entries().any(|(_, entry)| removes(entry)) {
             return Vec::new();
         }
-        self.select(|_, entry| entry.subject().is_none() || removes(entry))
+        self.select(|_, entry| entry.is_charter() || removes(entry))
     }
 
     /// Adds statements, each with the time at which it was first seen. Forged, foreign and unauthorised ones change
@@ -190,7 +194,7 @@ impl MemberList {
             }
             let Some(statement) = signed.open(self.id, crypto) else { continue };
             let entry = Box::new(Entry { signed, statement, seen_ms });
-            if matches!(entry.statement, Statement::Charter(_)) {
+            if entry.is_charter() {
                 self.offer_charter(id, entry, &mut merged);
             } else {
                 fresh.entry(id).or_insert(entry);

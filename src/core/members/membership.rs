@@ -109,6 +109,7 @@ impl MemberList {
             members,
             removed,
             former_names,
+            global_discovery: self.has_global_discovery(),
             ..Roster::default()
         };
         roster.dated_removals = self.dated_removals(&roster.removed);

@@ -101,6 +101,12 @@ pub enum Statement {
         /// The limit.
         role: FolderRole,
     },
+    /// Turns global discovery on or off, for the devices whose settings leave that open.
+    GlobalDiscovery {
+        /// The highest serial counts.
+        serial: u32,
+        is_on: bool,
+    },
 }
 
 /// A statement as it is stored and sent.

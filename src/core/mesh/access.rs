@@ -52,6 +52,8 @@ pub struct Roster {
     pub disowned_replicas: BTreeSet<([u8; 16], NodeId)>,
     /// The nodes whose removal was undone at some time.
     pub readmitted: BTreeSet<NodeId>,
+    /// Whether an admin has turned global discovery on.
+    pub global_discovery: bool,
 }
 
 impl Roster {

@@ -15,7 +15,14 @@ pub fn is_public(ip: IpAddr) -> bool {
     let ip = ip.to_canonical();
     let private = match ip {
         // 100.64.0.0/10 is used by carrier-grade NAT and by private overlay networks (RFC 6598).
-        IpAddr::V4(v4) => v4.is_private() || matches!(v4.octets(), [100, 64..=127, ..]),
+        // 464XLAT uses 192.0.0.0/29 (RFC 7335), and some VPNs 198.18.0.0/15 (RFC 2544).
+        IpAddr::V4(v4) => {
+            let is_shared = matches!(
+                v4.octets(),
+                [100, 64..=127, ..] | [192, 0, 0, 0..=7] | [198, 18..=19, ..]
+            );
+            v4.is_private() || is_shared
+        }
         IpAddr::V6(v6) => v6.is_unique_local(),
     };
     !(private || ip.is_unspecified() || ip.is_loopback() || is_link_local(ip))
@@ -32,5 +39,12 @@ mod tests {
         for ip in ["::ffff:10.0.0.1", "::ffff:127.0.0.1", "::ffff:169.254.1.1", "0.0.0.0", "::"] {
             assert!(!public(ip), "{ip}");
         }
+    }
+
+    #[test]
+    fn the_ranges_of_translators_and_benchmarks_are_not_public() {
+        let public = |ip: &str| is_public(ip.parse().expect("an address"));
+        assert!(!public("192.0.0.2") && !public("198.18.0.1") && !public("198.19.255.1"));
+        assert!(public("192.0.0.9") && public("198.20.0.1"));
     }
 }

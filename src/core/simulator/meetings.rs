@@ -2,17 +2,14 @@
 //! two dials become one connection.
 
 use std::net::SocketAddr;
-use std::time::Duration;
 
+use kith_mesh::peers::MEET_FOR;
 use kith_mesh::record::Direction;
 use kith_mesh::{ConnId, NodeId};
 
 use super::pipe::{Due, End, Item, Pipe, PipeId, Stage};
 use super::protocol::HANDSHAKE_TIMEOUT;
 use super::world::World;
-
-/// How long a dial waits for the dial of the other host.
-const MEET_FOR: Duration = Duration::from_secs(4);
 
 /// A dial that waits for the dial of the other host.
 pub struct MeetingDial {

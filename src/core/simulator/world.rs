@@ -318,7 +318,8 @@ impl World {
                 Signal::Exchange(_)
                 | Signal::Courier(_)
                 | Signal::Folders(_)
-                | Signal::Members(_) => {}
+                | Signal::Members(_)
+                | Signal::Discovery(_) => {}
             }
         }
         for core in (0..CORES).filter(|core| moved[*core]) {

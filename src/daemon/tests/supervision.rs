@@ -118,6 +118,7 @@ fn when_an_actor_that_others_build_on_fails_all_are_built_again_and_the_links_co
         Child::Letterbox,
         Child::Sealers,
         Child::Members,
+        Child::GlobalDiscovery,
     ] {
         System::new().block_on(async {
             let seed = Daemon::start("seed", None);

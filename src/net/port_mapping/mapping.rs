@@ -73,13 +73,8 @@ impl Mapping {
 /// Checks that the router's external address can be dialled from the internet.
 pub(super) fn check_external(ip: IpAddr) -> Result<IpAddr, PortError> {
     match ip.to_canonical() {
-        ip if ip.is_unspecified() => Err(offline()),
+        ip if ip.is_unspecified() => Err(PortError::NoAddress),
         ip if is_public(ip) => Ok(ip),
         ip => Err(PortError::Private(ip)),
     }
-}
-
-/// The error for a router without an external address.
-pub(super) fn offline() -> PortError {
-    PortError::Refused("it has no external address: is it online?".into())
 }

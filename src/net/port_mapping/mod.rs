@@ -6,13 +6,15 @@
 mod gateway;
 mod mapping;
 mod pcp;
+mod pinhole;
 mod upnp;
 mod upnp_services;
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::num::NonZeroU16;
 use std::time::Duration;
 
+use futures_util::future::{OptionFuture, join};
 use gateway::Gateway;
 use kith_mesh::Time;
 use kith_mesh::peers::{PortError, RouterPort};
@@ -21,6 +23,7 @@ use kith_os::clock::sleep;
 use kith_store::boot_ms;
 use mapping::Mapping;
 pub use pcp::Nonce;
+use pinhole::PinholeKeeper;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
@@ -49,26 +52,39 @@ pub struct PortRequest {
 pub type Refresh = oneshot::Sender<Option<RouterPort>>;
 
 /// Keeps the port open on the router until `stop` resolves, and then closes it. `tell` is called with the state after
-/// each request, and with `None` at the end or when the router changes.
+/// each request, and with `None` at the end or when the router changes. `tell_pinhole` is the same for the router's
+/// IPv6 firewall.
 pub async fn keep_open(
     request: PortRequest,
     cadence: Cadence,
     tell: impl Fn(Option<RouterPort>),
+    tell_pinhole: impl Fn(Option<SocketAddr>),
     refreshes: mpsc::Receiver<Refresh>,
     stop: oneshot::Receiver<()>,
 ) {
-    let mut keeper = Keeper { request, cadence, router: None };
+    let mut keeper = Keeper { request, cadence: cadence.clone(), router: None };
+    let mut pinhole = PinholeKeeper::default();
     // A request under way is cancelled, so that a slow router cannot use up the time for closing the port.
     tokio::select! {
         biased;
         _ = stop => {}
         () = keeper.run(&tell, refreshes) => {}
+        () = pinhole.run(request, &cadence, &tell_pinhole) => {}
     }
     tell(None);
-    if let Some((mut mapping, _)) = keeper.router
-        && timeout(CLOSE, mapping.close()).await.is_err()
-    {
+    tell_pinhole(None);
+    let mapping = OptionFuture::from(keeper.router.as_mut().map(|(mapping, _)| mapping.close()));
+    if timeout(CLOSE, join(mapping, pinhole.close())).await.is_err() {
         log::debug!("the router did not confirm in time that the port is closed");
+    }
+}
+
+/// The public IPv4 address of the router in front of a node, if it tells. No port is opened.
+pub async fn router_address(listen: SocketAddr) -> Option<IpAddr> {
+    let gateway = Gateway::of(listen)?;
+    match pcp::external_address(gateway).await {
+        Some(ip) => Some(ip),
+        None => upnp::external_address(gateway).await.ok(),
     }
 }
 

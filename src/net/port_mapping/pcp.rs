@@ -94,6 +94,7 @@ pub(super) async fn open(
         Err(pcp::Failure::Socket(_)) => return Err(PortError::Silent),
         // An older router may be silent instead of naming its version.
         Err(pcp::Failure::UnsupportedVersion(_) | pcp::Failure::Timeout) => None,
+        Err(pcp::Failure::NetworkFailure(_)) => Some(PortError::NoAddress),
         Err(error) => Some(refusal(PortProtocol::Pcp, &error)),
     };
     let opened = async {
@@ -107,8 +108,15 @@ pub(super) async fn open(
         // The router's answer to PCP explains more than its answer to NAT-PMP.
         (Some(refused), _) => refused,
         (None, natpmp::Failure::Timeout | natpmp::Failure::Socket(_)) => PortError::Silent,
+        (None, natpmp::Failure::NetworkFailure) => PortError::NoAddress,
         (None, error) => refusal(PortProtocol::NatPmp, &error),
     })
+}
+
+/// The router's public address, if it speaks NAT-PMP. PCP tells it only with a mapping.
+pub(super) async fn external_address(gateway: Gateway) -> Option<IpAddr> {
+    let ip = natpmp::external_address(gateway.router.into(), Some(PATIENCE)).await.ok()?;
+    check_external(ip.into()).ok()
 }
 
 fn options(wanted: NonZeroU16) -> PortMappingOptions {

@@ -15,7 +15,7 @@ use kith_mesh::port_lease::GrantedMapping;
 
 use super::LEASE;
 use super::gateway::Gateway;
-use super::mapping::{check_external, offline};
+use super::mapping::check_external;
 use super::upnp_services::{Service, other_services};
 
 /// The multicast address at which UPnP devices receive searches.
@@ -70,6 +70,11 @@ pub(super) async fn open(
     let forwarding = Forwarding { service, local };
     let (port, lease) = forwarding.add_free_port(wanted.get()).await?;
     Ok(opened.insert(Opened { forwarding, port, lease }).grant(ip))
+}
+
+/// The router's public address.
+pub(super) async fn external_address(gateway: Gateway) -> Result<IpAddr, PortError> {
+    Ok(connected_service(find(gateway).await?).await?.1)
 }
 
 impl Opened {
@@ -239,11 +244,11 @@ async fn connected_service(first: Service) -> Result<(Service, IpAddr), PortErro
 async fn external_ip(service: &Service) -> Result<IpAddr, PortError> {
     match service.get_external_ip().await {
         Ok(ip) => check_external(ip),
-        // A router that is offline answers with an empty address.
+        // A router that is offline, or hides a private address, answers with an empty one.
         Err(GetExternalIpError::RequestError(RequestError::InvalidResponse(response)))
             if response.contains("NewExternalIPAddress") =>
         {
-            Err(offline())
+            Err(PortError::NoAddress)
         }
         Err(GetExternalIpError::RequestError(error)) => Err(request_error(error)),
         Err(error) => Err(refusal(error)),

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::select_ok;
 use kith_mesh::NodeId;
-use kith_mesh::peers::ConnectionEnd;
+use kith_mesh::peers::{ConnectionEnd, MEET_FOR};
 use kith_mesh::proxy::Proxy;
 use kith_os::net::{connect_with_small_segments, hints, poll_connect};
 use socket2::{Domain, Socket, Type};
@@ -27,10 +27,9 @@ const FULL_SIZE_FOR: Duration = Duration::from_secs(3);
 const SMALL_SIZE_FOR: Duration = Duration::from_secs(5);
 /// Bytes in a small packet, without its headers: what Linux itself falls back to (`tcp_base_mss`).
 const SMALL_SEGMENT: u32 = 1024;
-/// How long two nodes go on dialling each other at the same time.
-const MEET_FOR: Duration = Duration::from_secs(4);
-/// Interval between two calls of `connect` while two nodes dial each other.
-const MEET_EVERY: Duration = Duration::from_millis(3);
+/// The shortest and the longest interval between two calls of `connect` while two nodes dial each other. It grows,
+/// because the other node may not dial for a long time.
+const MEET_EVERY: (Duration, Duration) = (Duration::from_millis(3), Duration::from_millis(500));
 /// Maximum number of interfaces on which a link-local address without a zone is dialled.
 const ZONES_MAX: usize = 16;
 
@@ -149,7 +148,7 @@ pub(super) async fn meet(port: u16, addr: SocketAddr) -> Result<TcpStream, Conne
 async fn connect_simultaneously(port: u16, addr: SocketAddr) -> io::Result<TcpStream> {
     let begun = Instant::now();
     let mut socket = meeting_socket(port, addr)?;
-    while begun.elapsed() < MEET_FOR {
+    loop {
         // This loop polls, because the kernel wakes no task when two dials cross.
         match poll_connect(&socket, addr) {
             Ok(true) => return TcpStream::from_std(socket.into()),
@@ -161,9 +160,11 @@ async fn connect_simultaneously(port: u16, addr: SocketAddr) -> io::Result<TcpSt
             }
             Err(error) => return Err(error),
         }
-        tokio::time::sleep(MEET_EVERY).await;
+        if begun.elapsed() >= MEET_FOR {
+            return Err(io::ErrorKind::TimedOut.into());
+        }
+        tokio::time::sleep((begun.elapsed() / 2).clamp(MEET_EVERY.0, MEET_EVERY.1)).await;
     }
-    Err(io::ErrorKind::TimedOut.into())
 }
 
 fn meeting_socket(port: u16, addr: SocketAddr) -> io::Result<Socket> {
@@ -172,6 +173,10 @@ fn meeting_socket(port: u16, addr: SocketAddr) -> io::Result<Socket> {
         false => Ipv6Addr::UNSPECIFIED.into(),
     };
     let socket = Socket::new(Domain::for_address(addr), Type::STREAM, None)?;
+    // The same port may be dialling with IPv4.
+    if addr.is_ipv6() {
+        socket.set_only_v6(true)?;
+    }
     socket.set_nonblocking(true)?;
     socket.set_reuse_address(true)?;
     socket.bind(&SocketAddr::new(any, port).into())?;

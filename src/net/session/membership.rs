@@ -12,10 +12,10 @@ use kith_mesh::proxy::Proxy;
 use kith_mesh::record::Crypto;
 use tokio::net::TcpStream;
 
-use super::dial::dial;
+use super::dial::{dial, meet};
 use super::handshake::{Handshake, unexpected};
 use super::tuning::configure;
-use super::{Encrypted, LinkContext, Session, tls_error};
+use super::{Encrypted, LinkContext, Session, either_end, tls_error};
 use crate::proof::{Credentials, Role};
 use crate::stream::Stream;
 use crate::transport::Transport;
@@ -142,6 +142,23 @@ impl Sponsor {
         let tcp = Transport::Tcp(tcp, shared.counters.clone());
         let stream = Stream::accept(shared.tls.server(), tcp).await.map_err(|e| tls_error(&e))?;
         Sponsor::ask(shared, crypto, stream, Role::Acceptor, check).await
+    }
+
+    /// Like [`Sponsor::connect`], with the inviter, which dials our port `port` from `addr` meanwhile.
+    pub async fn punch(
+        shared: &LinkContext,
+        crypto: &dyn Crypto,
+        port: u16,
+        addr: SocketAddr,
+        check: Redemption,
+    ) -> Result<Sponsor, RedeemError> {
+        let tcp = meet(port, addr).await?;
+        configure(&tcp)?;
+        let tcp = Transport::Tcp(tcp, shared.counters.clone());
+        let dialled =
+            Some(check.inviter).filter(|inviter| NodeId::of_key(&crypto.key()) < *inviter);
+        let (stream, role) = either_end(shared, tcp, dialled).await?;
+        Sponsor::ask(shared, crypto, stream, role, check).await
     }
 
     /// Shows the request only to a node that knows the invitation's list.

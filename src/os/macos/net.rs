@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use socket2::Socket;
 
-use crate::net::{DefaultRoute, parse_route_get};
+use crate::net::{DefaultRoute, Ipv6Router, parse_ipv6_route_get, parse_route_get};
 use crate::timeout::within;
 use crate::unix::command::output;
 pub(crate) use crate::unix::sockets::{poll_connect, prepare_listener, share_port};
@@ -25,6 +25,11 @@ const ROUTE_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) fn default_route() -> Option<DefaultRoute> {
     let ask = || output(Command::new("/sbin/route").args(["-n", "get", "default"]));
     parse_route_get(&within(ROUTE_TIMEOUT, ask)?.ok()?)
+}
+
+pub(crate) fn ipv6_router() -> Option<Ipv6Router> {
+    let ask = || output(Command::new("/sbin/route").args(["-n", "get", "-inet6", "default"]));
+    parse_ipv6_route_get(&within(ROUTE_TIMEOUT, ask)?.ok()?)
 }
 
 pub(crate) fn is_bridge(interface: &str) -> bool {

@@ -1,20 +1,21 @@
 //! Routes and socket options.
 
 use std::io::{self, ErrorKind};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::windows::io::AsRawSocket;
+use std::ptr::null;
 use std::time::Duration;
 
 use socket2::Socket;
 use windows_sys::Win32::NetworkManagement::IpHelper::{
-    GetBestRoute, MIB_IPFORWARDROW, MIB_IPROUTE_TYPE_INDIRECT,
+    GetBestRoute, GetBestRoute2, MIB_IPFORWARD_ROW2, MIB_IPFORWARDROW, MIB_IPROUTE_TYPE_INDIRECT,
 };
 use windows_sys::Win32::Networking::WinSock::{
-    IP_USER_MTU, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, IPV6_USER_MTU, SOCKET, TCP_MAXRT,
-    WSAEALREADY, WSAEINVAL, WSAEISCONN, WSAEWOULDBLOCK, setsockopt,
+    AF_INET6, IP_USER_MTU, IPPROTO_IP, IPPROTO_IPV6, IPPROTO_TCP, IPV6_USER_MTU, SOCKADDR_INET,
+    SOCKET, TCP_MAXRT, WSAEALREADY, WSAEINVAL, WSAEISCONN, WSAEWOULDBLOCK, setsockopt,
 };
 
-use crate::net::{DefaultRoute, Interface};
+use crate::net::{DefaultRoute, Interface, Ipv6Router};
 
 pub(crate) const END_OF_RECORD: Option<i32> = None;
 
@@ -31,6 +32,23 @@ pub(crate) fn default_route() -> Option<DefaultRoute> {
         interface: Interface::Index(row.dwForwardIfIndex),
         gateway: Some(gateway).filter(|ip| has_gateway && !ip.is_unspecified()),
     })
+}
+
+pub(crate) fn ipv6_router() -> Option<Ipv6Router> {
+    let anywhere = {
+        let mut addr = SOCKADDR_INET::default();
+        addr.si_family = AF_INET6;
+        addr
+    };
+    let mut row = MIB_IPFORWARD_ROW2::default();
+    let mut source = SOCKADDR_INET::default();
+    // SAFETY: the pointers are valid, and the null ones are optional.
+    if unsafe { GetBestRoute2(null(), 0, null(), &anywhere, 0, &mut row, &mut source) } != 0 {
+        return None;
+    }
+    // SAFETY: the next hop of an IPv6 route is an IPv6 address, and any bytes are a valid one.
+    let gateway = Ipv6Addr::from(unsafe { row.NextHop.Ipv6.sin6_addr.u.Byte });
+    Some(Ipv6Router { interface: Interface::Index(row.InterfaceIndex), gateway })
 }
 
 /// The switches of Hyper-V, which WSL and Docker use too.

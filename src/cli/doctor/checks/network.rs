@@ -21,6 +21,7 @@ pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
     seeds(facts, out);
     ipv6(facts, out);
     mdns(facts, out);
+    global_discovery(facts, out);
 }
 
 /// Whether the mesh only listens on a loopback address.
@@ -117,6 +118,20 @@ fn reach(facts: &Facts, out: &mut Vec<Check>) {
         let remedy = "check network.controller.listen.advertise and the name's DNS record";
         return out.push(warning("reach", what, remedy));
     }
+    if let Some(ip) = facts.unadvertised {
+        let told = values.advertise.all().join(", ");
+        let what = format!("the router's address is {ip} now, but this device advertises {told}");
+        let remedy = "correct network.controller.listen.advertise or its DNS record, or remove it and use global_discovery";
+        return out.push(warning("reach", what, remedy));
+    }
+    if let DaemonAnswer::Answers(answers) = &facts.daemon
+        && let Some(addr) = answers.status.pinhole
+    {
+        out.push(ok(
+            "reach",
+            format!("reachable over IPv6 at {addr}, which the router's firewall allows"),
+        ));
+    }
     if let DaemonAnswer::Answers(answers) = &facts.daemon
         && let Some(router) = &answers.status.router
         && values.advertise.all().is_empty()
@@ -161,7 +176,7 @@ fn router_port(router: &Router, nat: Nat, port: u16) -> Check {
     }
     let remedy = match router.problem {
         Some(PortProblem::Private) => {
-            "ask your ISP for a public address, or run a publicly reachable node as a relay".into()
+            "turn on global_discovery, ask your ISP for a public address, or run a publicly reachable node as a relay".into()
         }
         _ => format!(
             "enable PCP or UPnP on the router, or have it forward TCP port {port} to this device and set \
@@ -285,6 +300,20 @@ fn ipv6(facts: &Facts, out: &mut Vec<Check>) {
         ),
         Some(false) => ok("IPv6", "not available, so IPv6-only devices cannot be reached"),
         None => return,
+    });
+}
+
+/// What keeps it from working is a problem only for a device that is cut off.
+fn global_discovery(facts: &Facts, out: &mut Vec<Check>) {
+    let DaemonAnswer::Answers(answers) = &facts.daemon else { return };
+    if !answers.has_member_list || only_here(facts) {
+        return;
+    }
+    let is_cut_off = !is_linked(facts) && answers.members().next().is_some();
+    out.push(match answers.status.global_discovery.obstacle() {
+        Some((what, remedy)) if is_cut_off => warning("discovery", what, remedy),
+        Some((what, _)) => ok("discovery", what),
+        None => ok("discovery", "global discovery is on, so devices in other networks are found"),
     });
 }
 

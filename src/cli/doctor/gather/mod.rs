@@ -5,7 +5,7 @@ mod seeds;
 mod state;
 
 use std::collections::BTreeSet;
-use std::net::ToSocketAddrs;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::path::{PathBuf, absolute};
 use std::time::Duration;
 
@@ -14,6 +14,8 @@ use kith_actors::policy::setting_rows;
 use kith_api::members::Members;
 use kith_api::op;
 use kith_api::shapes::Status;
+use kith_mesh::ip_scope::is_public;
+use kith_net::port_mapping::router_address;
 use kith_os::inspect;
 use kith_os::timeout::within;
 use kith_settings::{default_download_dir, explained, load, read_targets};
@@ -74,7 +76,13 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
     let usual = state.as_ref().map(|state| default_download_dir(&state.dir, &flags.sources().env));
     let downloads = values.downloads.clone().or(usual).map(machine::downloads);
     let machine = machine::look(pid);
-    let unresolved = unresolved(values.advertise.hosts());
+    let (mut advertised, unresolved) = resolve(values.advertise.hosts());
+    advertised.extend(values.advertise.addrs());
+    let may_ask_router = read(&rows, "network.controller.listen.router").unwrap_or(false);
+    let unadvertised = listens
+        .first()
+        .filter(|_| may_ask_router)
+        .and_then(|listen| unadvertised(*listen, &advertised));
     let facts = Facts {
         program: env!("CARGO_PKG_VERSION").into(),
         now_ms: unix_ms(),
@@ -85,6 +93,7 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
         daemon: asked,
         listen_problem: loaded.as_ref().ok().and_then(setup::listen_problem),
         unresolved,
+        unadvertised,
         listeners,
         mdns: inspect::udp_users(5353),
         seeds,
@@ -100,12 +109,29 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
     (facts, client.map(|(client, _)| client))
 }
 
-/// Those of the `host:port` names that do not resolve in time.
-fn unresolved(hosts: Vec<String>) -> Vec<String> {
-    let resolves = |host: String| {
-        within(RESOLVE_TIME, move || host.to_socket_addrs().is_ok()).unwrap_or(false)
-    };
-    hosts.into_iter().filter(|host| !resolves(host.clone())).collect()
+/// The addresses of `host:port` names, and the names that do not resolve in time.
+fn resolve(hosts: Vec<String>) -> (Vec<SocketAddr>, Vec<String>) {
+    let mut addrs = Vec::new();
+    let mut unresolved = Vec::new();
+    for host in hosts {
+        let name = host.clone();
+        match within(RESOLVE_TIME, move || name.to_socket_addrs()) {
+            Some(Ok(found)) => addrs.extend(found),
+            Some(Err(_)) | None => unresolved.push(host),
+        }
+    }
+    (addrs, unresolved)
+}
+
+/// The router's public address, if others are advertised and this one is not.
+fn unadvertised(listen: SocketAddr, advertised: &[SocketAddr]) -> Option<IpAddr> {
+    let public = advertised.iter().map(SocketAddr::ip).filter(|ip| ip.is_ipv4() && is_public(*ip));
+    let public = Vec::from_iter(public);
+    if public.is_empty() {
+        return None;
+    }
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
+    runtime.block_on(router_address(listen)).filter(|ip| !public.contains(ip))
 }
 
 /// The names of the usual proxy variables that are set, the most suitable one first.

@@ -37,7 +37,14 @@ fn formats_keep_their_bytes() {
     released.merge(saved.statements.clone(), &*w.hosts[0].core.home.crypto);
     saved.contacts.values_mut().for_each(|contact| contact.version = Text::first_of("0.3.0"));
     let places = List::first_of([DialAddress::Addr(([192, 0, 2, 1], 8100).into())]);
-    let line = MemberInvitation { network: name("home"), list, inviter: id(0), token, places };
+    let line = MemberInvitation {
+        network: name("home"),
+        list,
+        inviter: id(0),
+        token,
+        places,
+        global_discovery: false,
+    };
     let request = line.redemption(&id(8), name("pi"), true);
     let frames = [
         MemberFrame::Summary {
@@ -78,6 +85,7 @@ fn marks_keep_their_bytes() {
         inviter: id(0),
         token: tokens[0],
         places: List::default(),
+        global_discovery: false,
     };
     w.knock(0, id(8), line.redemption(&id(8), name("pi"), true));
     w.command(0, Command::Revoke(tokens[1].id())).unwrap();

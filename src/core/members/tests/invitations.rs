@@ -22,6 +22,7 @@ pub(super) fn invite(w: &mut World, by: usize, terms: Terms) -> MemberInvitation
         inviter: id(by),
         token,
         places: Default::default(),
+        global_discovery: false,
     }
 }
 

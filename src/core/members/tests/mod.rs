@@ -1,6 +1,7 @@
 //! Tests of the member list.
 
 mod commands;
+mod global_discovery;
 mod golden;
 mod invitations;
 mod partitions;

@@ -188,6 +188,7 @@ fn a_damaged_invitation_or_recovery_code_is_refused() {
         inviter: id(0),
         token: InvitationToken([5; 16]),
         places,
+        global_discovery: false,
     };
     let text = line.to_string();
     assert_eq!(format!(" \"{}\"\r\n", text.to_uppercase()).parse(), Ok(line));

@@ -26,6 +26,7 @@ fn replace(
         inviter: id(by),
         token,
         places: Default::default(),
+        global_discovery: false,
     }
 }
 

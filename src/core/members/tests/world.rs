@@ -12,6 +12,7 @@ use kith_mesh::{ClockReading, Core, NodeId, Time};
 
 use super::{id, key, owner};
 use crate::frame::{MemberFrame, Redemption, Rejection, Summary};
+use crate::global_discovery::Awaited;
 use crate::{
     Command, CommandOutcome, Effect, Event, ListRefusal, LocalNode, Members, SavedMembers,
 };
@@ -27,6 +28,7 @@ pub struct Host {
     /// Whether writes wait for [`World::finish_write`].
     pub slow_disk: bool,
     pub access: Access,
+    pub awaited: Vec<Awaited>,
 }
 
 pub struct World {
@@ -51,7 +53,7 @@ fn host(n: usize, disk: SavedMembers) -> Host {
     };
     let core = Members::new(home, disk.clone());
     let access = Access { roster: core.roster().cloned(), hold: core.hold(), ..Access::default() };
-    Host { core, id: id(n), disk, writing: None, slow_disk: false, access }
+    Host { core, id: id(n), disk, writing: None, slow_disk: false, access, awaited: Vec::new() }
 }
 
 impl World {
@@ -114,6 +116,7 @@ impl World {
                         self.redeemed.insert(job, result.map(|proof| proof.is_some())).is_none()
                     );
                 }
+                Effect::Awaited(awaited) => self.hosts[n].awaited = awaited,
                 Effect::Tags(_) | Effect::NeedLink(_) | Effect::Notice(_) => {}
             }
         }

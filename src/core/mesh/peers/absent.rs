@@ -201,7 +201,7 @@ impl Peers {
             };
             let text = format!(
                 "no other device can be reached; {cause}. Away from home, one device must be \
-                 reachable from outside; see {KITH} doctor"
+                 reachable from outside, or global discovery on; see {KITH} doctor"
             );
             (if saw_it_go { PeerProblem::Alone } else { PeerProblem::CutOff }, text)
         })

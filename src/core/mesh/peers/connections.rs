@@ -36,6 +36,8 @@ pub(super) struct Connection {
     pub(super) ticket: Option<u64>,
     /// The proxy that the connection goes through.
     pub(super) proxy: Option<Arc<Proxy>>,
+    /// Whether both ends dial it. The address of such a connection cannot be dialled again.
+    pub(super) is_punched: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -93,6 +95,10 @@ impl Connections {
         self.by_id.get(&conn)
     }
 
+    pub(super) fn is_punched(&self, conn: ConnId) -> bool {
+        self.get(conn).is_some_and(|c| c.is_punched)
+    }
+
     pub(super) fn len(&self) -> usize {
         self.by_id.len()
     }
@@ -127,7 +133,7 @@ impl Connections {
         dir: Direction,
     ) -> ConnId {
         let conn = self.new_id();
-        self.insert(now, conn, dir, addr, Some(peer), None);
+        self.insert(now, conn, dir, addr, Some(peer), None).is_punched = true;
         conn
     }
 
@@ -140,8 +146,17 @@ impl Connections {
         peer: Option<NodeId>,
         ticket: Option<u64>,
     ) -> &mut Connection {
-        let new =
-            Connection { dir, addr, since, peer, greeted: false, local: None, ticket, proxy: None };
+        let new = Connection {
+            dir,
+            addr,
+            since,
+            peer,
+            greeted: false,
+            local: None,
+            ticket,
+            proxy: None,
+            is_punched: false,
+        };
         self.by_id.entry(conn).or_insert(new)
     }
 
@@ -241,7 +256,9 @@ impl Connections {
 
     /// When one more dial may begin. None while a dial under way has to end first.
     fn place_at(&self, now: Time, limits: DialLimits) -> Option<Time> {
-        let open = self.by_id.values().filter(|c| c.dir == Direction::Out && !c.greeted);
+        // Hole punching has its own limits, and must not hold up any other dial.
+        let is_open = |c: &&Connection| c.dir == Direction::Out && !c.greeted && !c.is_punched;
+        let open = self.by_id.values().filter(is_open);
         let mut until: Vec<Time> = open.map(|c| c.since + HANGING).collect();
         let DialLimits { dials_max, free_links } = limits;
         let most = free_links.map_or(dials_max * HANGING_MAX, |free| dials_max.min(free));

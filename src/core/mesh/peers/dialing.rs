@@ -645,7 +645,7 @@ impl Peers {
         let ways = self.known.iter().filter_map(|(id, peer)| self.carriers_due(id, peer)).min();
         let carried = self.carried.next_due();
         let dial = self.next_dial();
-        let meeting = self.meetings.next_due();
+        let meeting = self.meetings.next_due().into_iter().chain(self.next_punch()).min();
         let contact = self.no_contact_due();
         let all =
             [broken, heal, requests, dial, dial_back, lookup, ways, carried, meeting, contact];

@@ -9,6 +9,7 @@ use kith_base::wire::bounded::Text;
 use serde::{Deserialize, Serialize};
 
 use super::lan::LanEvent;
+use super::located::{DiscoveryState, Location};
 use super::meeting::AddressFrame;
 use super::policy::Policy;
 use super::router_port::RouterPort;
@@ -235,6 +236,11 @@ pub enum Event {
     /// The result of asking the router in front of this machine to forward our port; none if no router is asked. The
     /// event is repeated every few minutes.
     Router(Option<RouterPort>),
+    /// The same for the router's IPv6 firewall: the address at which it lets connections in.
+    Pinhole(Option<SocketAddr>),
+    /// Global discovery has found a record of a device.
+    Located(Location),
+    Discovery(DiscoveryState),
 }
 
 #[derive(Clone, Debug)]

@@ -117,7 +117,10 @@ impl Peers {
                 // From this card the newer daemon learns that another one runs with its key.
                 out.push(Effect::Learned(record));
             }
-            if bye == CloseReason::Duplicate && dir == Direction::Out && !self.meetings.made(conn) {
+            if bye == CloseReason::Duplicate
+                && dir == Direction::Out
+                && !self.conns.is_punched(conn)
+            {
                 self.remember_other_address(id, addr, out);
             }
             return self.refuse(now, conn, &card, addr, bye, out);
@@ -261,7 +264,7 @@ impl Peers {
         peer.dials.rebuffed = false;
         peer.dials.backoff.succeed();
         peer.learn(card);
-        let met = self.meetings.made(conn);
+        let met = self.conns.is_punched(conn);
         match dir {
             _ if met => {}
             Direction::Out => peer.addrs.dialled(addr),
@@ -290,7 +293,8 @@ impl Peers {
         self.conns.counts.link_up(dir);
         self.known.note(now, id, format!("{how} {addr}"));
         out.push(Effect::Up { peer: id, conn, dir, rtt_us, addr, card: record });
-        if dir == Direction::In && !met {
+        // Devices that have met through global discovery have nobody else to tell them.
+        if dir == Direction::In || met {
             out.push(Effect::Tell { peer: id, frame: AddressFrame::Seen(addr) });
         }
         self.meetings.met(&id);

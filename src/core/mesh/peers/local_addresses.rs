@@ -17,6 +17,8 @@ pub(super) struct LocalAddresses {
     used: Vec<SocketAddr>,
     /// The result of asking the router to forward our port.
     router: Option<RouterPort>,
+    /// The address at which the router's IPv6 firewall lets connections in.
+    pub(super) pinhole: Option<SocketAddr>,
     /// The public address of the router, if nodes in different networks see this node there.
     seen: Option<IpAddr>,
     /// The core has pushed [`Effect::AskRouter`], so the actors may ask a router.
@@ -47,10 +49,9 @@ impl LocalAddresses {
         };
         // A router may forward the port although it was not asked to.
         let seen = self.seen.map(|ip| SocketAddr::new(ip, home.listen.port()));
-        let addrs = match self.router.as_ref().and_then(RouterPort::public).or(seen) {
-            Some(public) if home.advertise.is_empty() => with_public(addrs, public),
-            _ => addrs,
-        };
+        let public = self.router.as_ref().and_then(RouterPort::public).or(seen);
+        let opened = public.into_iter().chain(self.pinhole).filter(|_| home.advertise.is_empty());
+        let addrs = opened.fold(addrs, with_public);
         if addrs != self.announced {
             self.announced.clone_from(&addrs);
             out.push(Effect::Reachable(addrs));

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use kith_base::backoff;
@@ -30,8 +31,10 @@ const AGAIN_AFTER: Duration = Duration::from_secs(2);
 const REST: Duration = Duration::from_mins(10);
 /// How long the other end may take to agree.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
-/// The first and the last port that a node may dial from to meet a peer. Programs do not usually listen on these ports.
-const PORTS: (u64, u64) = (49_152, 65_535);
+/// The ports that a node may dial from to meet a peer. Programs do not usually listen on these ports.
+pub const PUNCHING_PORTS: RangeInclusive<u16> = 49_152..=65_535;
+/// How long one attempt lasts.
+pub const MEET_FOR: Duration = Duration::from_secs(4);
 /// What `node why` says if two nodes cannot meet.
 const IMPOSSIBLE: &str = "no direct connection is possible: a router uses symmetric NAT, one end has only IPv4 and the other only \
      IPv6, or the device uses a proxy";
@@ -85,11 +88,6 @@ enum Phase {
 pub(super) struct Meetings(BTreeMap<NodeId, Meeting>);
 
 impl Meetings {
-    /// Whether a connection was made by a meeting. The address of such a connection cannot be dialled again.
-    pub(super) fn made(&self, conn: ConnId) -> bool {
-        self.0.values().any(|meeting| meeting.phase == Phase::Dialling(conn))
-    }
-
     /// Forgets the attempts to meet a peer, because a direct link to it is up.
     pub(super) fn met(&mut self, id: &NodeId) {
         self.0.remove(id);
@@ -167,8 +165,7 @@ impl Peers {
     }
 
     fn meeting_port(&mut self) -> u16 {
-        let (first, last) = PORTS;
-        u16::try_from(first + self.rng.below(last - first + 1)).unwrap_or(u16::MAX)
+        PUNCHING_PORTS.start() + self.rng.index(PUNCHING_PORTS.len()) as u16
     }
 
     /// Handles a message in which a peer says where it sees this node, or asks to meet.
@@ -285,10 +282,14 @@ impl Peers {
     }
 }
 
-/// The first public address of the other end with an IP version that this node has, too. Private addresses are not
-/// dialled, because the other end could name any machine in our private network.
+/// Private addresses are not dialled, because the other end could name any machine in our private network.
+pub fn may_punch(addr: &SocketAddr) -> bool {
+    is_dialable(addr) && prefix(addr).is_some()
+}
+
+/// The first public address of the other end with an IP version that this node has, too.
 fn address_to_dial(ours: &[SocketAddr], theirs: &[SocketAddr]) -> Option<SocketAddr> {
-    let public = |addr: &&SocketAddr| is_dialable(addr) && prefix(addr).is_some();
+    let public = |addr: &&SocketAddr| may_punch(addr);
     let same_family =
         |a: &SocketAddr| theirs.iter().filter(public).find(|b| b.is_ipv4() == a.is_ipv4()).copied();
     ours.iter().find_map(same_family)

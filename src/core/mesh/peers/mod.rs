@@ -28,6 +28,7 @@ mod link_selection;
 mod lobby;
 mod local_addresses;
 mod local_status;
+mod located;
 mod meeting;
 mod owner_decisions;
 mod policy;
@@ -43,6 +44,7 @@ mod seeds;
 mod stream_links;
 mod successors;
 
+use std::net::SocketAddr;
 use std::num::NonZeroU16;
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,8 +65,10 @@ pub use lan::{LanEvent, NEAR_MAX};
 use lobby::Lobby;
 use local_addresses::LocalAddresses;
 use local_status::LocalStatus;
-pub use meeting::AddressFrame;
+use located::Located;
+pub use located::{DiscoveryState, Location, Punching};
 use meeting::Meetings;
+pub use meeting::{AddressFrame, MEET_FOR, PUNCHING_PORTS, may_punch};
 pub use policy::{IncomingPolicy, OutgoingPolicy, PeerPolicy, Policy};
 pub use public_address::Nat;
 use public_address::PublicAddress;
@@ -98,6 +102,7 @@ pub struct Peers {
     lobby: Lobby,
     carried: CarriedLinks,
     meetings: Meetings,
+    located: Located,
     stream_links: StreamLinks,
     public: PublicAddress,
     seeds: Seeds,
@@ -140,6 +145,7 @@ impl Peers {
             lobby: Lobby::default(),
             carried: CarriedLinks::default(),
             meetings: Meetings::default(),
+            located: Located::default(),
             stream_links: StreamLinks::default(),
             public: PublicAddress::default(),
             seeds,
@@ -179,6 +185,15 @@ impl Peers {
         self.local_addrs.router()
     }
 
+    /// The address at which the router's IPv6 firewall lets connections in, if it does.
+    pub fn pinhole(&self) -> Option<SocketAddr> {
+        self.local_addrs.pinhole
+    }
+
+    pub fn home(&self) -> &LocalNode {
+        &self.home
+    }
+
     /// An id for a connection that has just arrived.
     pub fn name_conn(&mut self) -> ConnId {
         self.conns.new_id()
@@ -208,6 +223,7 @@ impl Peers {
         self.ask_for_dial_backs(now, out);
         self.reach_over_others(now, out);
         self.go_to_meetings(now, out);
+        self.punch_due(now, out);
     }
 }
 
@@ -318,6 +334,12 @@ impl Core for Peers {
                 out.push(Effect::Remember { urgent: true });
             }
             Event::Router(port) => self.router_answered(port, out),
+            Event::Pinhole(addr) => {
+                self.local_addrs.pinhole = addr;
+                self.update_local_addrs(None, out);
+            }
+            Event::Located(location) => self.located(now, location),
+            Event::Discovery(state) => self.located.state = state,
         }
         self.begin_due(now, out);
         let unqueried = self.known.take_unqueried();

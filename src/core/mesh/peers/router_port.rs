@@ -64,6 +64,11 @@ pub enum PortError {
     /// The router's own address is not public, so its port is of no use to others.
     #[error("its external address {0} is private, so it is behind another NAT")]
     Private(IpAddr),
+    /// Many routers hide an address that is not public, and then answer as if they had none.
+    #[error(
+        "it names no external address, so it is behind carrier NAT or another router, or offline"
+    )]
+    NoAddress,
 }
 
 /// Whether a link with `peer` is a reason to ask a router for a port: the peer is on another machine, and this node

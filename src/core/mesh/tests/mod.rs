@@ -12,6 +12,7 @@ mod first_contact;
 mod graph;
 mod lan;
 mod link_demand;
+mod located;
 mod partial;
 mod peers;
 mod plumtree;
