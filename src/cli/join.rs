@@ -256,7 +256,7 @@ impl OwnNode {
                 let key = NodeKey::of(self, &before)?;
                 let invitation = self.redeem(line, &key, &before, standing.as_ref(), may_leave)?;
                 let contact = FirstContact::new(&line.token.0, line.inviter, key.id());
-                first_contact = line.global_discovery.then_some(contact);
+                first_contact = FarSearch::is_wanted(line, &before).then_some(contact);
                 (invitation, Some(ListSetting::List(line.list)))
             }
         };
@@ -364,7 +364,7 @@ impl OwnNode {
             }
             // A container runs the same command at every start, also while the other members are offline.
             Err(Failure::Unreachable { .. }) if has_joined => {
-                print("no member answers, but this device has joined before\n")?;
+                print("no address of the invitation answers, but this device has joined before\n")?;
                 Ok(with_secret(line, network.secret.expose()))
             }
             Err(failure) => Err(failure.into()),

@@ -3,6 +3,8 @@
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
+use rustix::process::Pid;
+
 use super::internet::{Host, Internet, Place};
 use super::skipped;
 
@@ -48,6 +50,11 @@ impl Dht {
         let said = BufReader::new(process.stdout.take().expect("piped")).lines().next();
         assert_eq!(said.and_then(Result::ok).as_deref(), Some("ready"));
         Some(Dht { process, host })
+    }
+
+    /// A test that moves a clock must wait for this process too, or its answers would seem late.
+    pub fn process(&self) -> Pid {
+        Pid::from_child(&self.process)
     }
 
     /// The number of packets that other machines have sent to it.

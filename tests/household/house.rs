@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::common::LONG;
 use crate::common::clock::{Clock, MINUTE};
-use crate::common::dht::BOOTSTRAP;
+use crate::common::dht::{BOOTSTRAP, Dht};
 use crate::household::device::Device;
 use crate::household::judge::{self, Complaints};
 use crate::household::model::{Model, Who};
@@ -136,7 +136,8 @@ impl House {
     }
 
     pub fn skip(&mut self, time: Duration) {
-        let daemons = Vec::from_iter(self.devices.iter().filter_map(Device::pid));
+        let dht = self.network.dht.as_ref().map(Dht::process);
+        let daemons = Vec::from_iter(self.devices.iter().filter_map(Device::pid).chain(dht));
         self.clock.skip(time, &daemons);
     }
 

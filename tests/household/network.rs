@@ -20,7 +20,7 @@ pub struct Network {
     gateway: Gateway,
     /// For each site, a router and a switch.
     sites: [Host; 3],
-    dht: Option<Dht>,
+    pub dht: Option<Dht>,
     _internet: Internet,
 }
 

@@ -70,7 +70,11 @@ fn discovery(node: &Node) -> String {
 }
 
 fn join(host: &Host, label: &str, invitation: &str) -> Node {
-    let mut node = setup(host, label).joins_by(invitation).spawn();
+    joined(setup(host, label).joins_by(invitation))
+}
+
+fn joined(joining: Setup) -> Node {
+    let mut node = joining.spawn();
     let has_joined = || node.stdout().contains("joined as");
     wait_at_most(FOUND_WITHIN, "a join", has_joined, || node.stderr());
     node.wait_ready();
@@ -214,6 +218,26 @@ fn system_why_names_a_symmetric_nat_and_a_blocked_dht_which_delays_nothing_else(
     let desk = again(&open, "desk", desk).start();
     laptop.tell(&["connect", &format!("{}:8100", open.public)]);
     wait_or_say("a connection", || laptop.linked(&desk.id), || laptop.stderr());
+}
+
+#[test]
+#[ignore = "system: needs root, for network namespaces"]
+fn system_an_earlier_invitation_works_if_both_turn_it_on_and_a_used_one_is_suspected() {
+    let Some((mut internet, dht)) = lab() else { return };
+    let [home, away, late] = [Place::Home; 3].map(|place| internet.host(place));
+    let desk = admin(&home);
+    let line = desk.tell(&["invite"]);
+    set_discovery(&desk, "true");
+    let joining = |host| setup(host, "laptop").set("global_discovery=true").joins_by(&line);
+    until_connected(&desk, &joined(joining(&away)));
+
+    let dir = TempDir::new().unwrap();
+    let mut clock = Clock::new(dir.path());
+    let mut late = joining(&late).on(&clock).spawn();
+    while late.is_running() {
+        clock.skip(MINUTE / 120, &[late.process(), dht.process()]);
+    }
+    wait_or_say("the advice", || late.stderr().contains("invite --list"), || late.stderr());
 }
 
 #[test]

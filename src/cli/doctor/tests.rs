@@ -347,6 +347,9 @@ fn global_discovery_is_recommended_only_to_a_device_that_is_cut_off() {
     assert!(wrong(&facts).contains("global_discovery"), "{}", wrong(&facts));
     answers(&mut facts).status.global_discovery = kith_mesh::peers::DiscoveryState::Searching;
     assert!(!wrong(&facts).contains("global_discovery"));
+    answers(&mut facts).status.links = 1;
+    answers(&mut facts).status.global_discovery = kith_mesh::peers::DiscoveryState::Blocked;
+    assert!(wrong(&facts).contains("no answer from the DHT"));
 }
 
 #[test]
@@ -734,6 +737,9 @@ fn only_a_device_that_does_not_answer_may_have_moved() {
     let told = text(&facts);
     assert!(told.contains("bob (home.example:8100) is offline"), "{told}");
     assert!(told.contains("no route to it from here"), "{told}");
+    answers(&mut facts).status.global_discovery = kith_mesh::peers::DiscoveryState::Searching;
+    let told = text(&facts);
+    assert!(told.contains("has not reached any") && !told.contains("from outside"), "{told}");
 
     answers(&mut facts).peers.peers[1].refused = true;
     let told = text(&facts);

@@ -10,13 +10,14 @@ use futures_util::stream::FuturesUnordered;
 use kith_discovery::{Effect, Finder, Pairing, Target};
 use kith_members::frame::Rejection;
 use kith_members::invitation::MemberInvitation;
-use kith_mesh::peers::{Location, MEET_FOR, may_punch};
+use kith_mesh::peers::{DiscoveryState, Location, MEET_FOR, may_punch};
 use kith_mesh::{NodeId, Time};
 use kith_net::dht_sockets::DhtSockets;
 use kith_net::names::look_up;
 use kith_net::session::{Clock, RedeemError, Sponsor};
-use kith_settings::{Loaded, Switch};
+use kith_settings::Loaded;
 use kith_store::unix_ms;
+use kith_text::program::KITH;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::redeem::{Attempt, Failure, Found, is_final};
@@ -33,13 +34,17 @@ pub struct FarSearch {
 }
 
 impl FarSearch {
-    /// None unless the invitation carries global discovery, and the settings allow it.
+    /// Whether a join uses global discovery: as the settings say, or else as the invitation does.
+    pub fn is_wanted(line: &MemberInvitation, settings: &Loaded) -> bool {
+        settings.settings.network.discovery.global.choice().unwrap_or(line.global_discovery)
+    }
+
+    /// None unless it is wanted. The DHT's packets would bypass a proxy.
     pub fn new(line: &MemberInvitation, me: NodeId, port: u16, settings: &Loaded) -> Option<Self> {
         let network = &settings.settings.network;
-        let is_refused = network.discovery.global == Switch::Set(false);
         // The standard library seeds each `RandomState` from the system's random numbers.
         let seed = RandomState::new().hash_one(port);
-        (line.global_discovery && !is_refused && network.proxy.get().is_none()).then(|| FarSearch {
+        (FarSearch::is_wanted(line, settings) && network.proxy.get().is_none()).then(|| FarSearch {
             finder: Finder::new(me, port, unix_ms(), seed),
             clock: Clock::new(),
             hosts: network.discovery.bootstrap.clone(),
@@ -90,17 +95,32 @@ impl FarSearch {
         }
     }
 
-    /// Why the search has not led to the inviter.
-    pub fn reason(&self) -> &'static str {
-        match self.location.as_ref().and_then(|location| location.punching.as_ref()) {
-            _ if self.finder.is_failing() => "global discovery gets no answer from the DHT",
-            None => "global discovery has found no record of the inviting device",
-            Some(punching) if punching.addrs.is_empty() => {
-                "hole punching is impossible, because a router uses symmetric NAT; forward kith's \
-                 port on either router"
-            }
-            Some(_) => "hole punching failed; forward kith's port on either router",
-        }
+    /// Why the search has not led to the inviter, and what would help.
+    pub fn failure(&self) -> Failure {
+        // An inviter no longer looks for the holder of an invitation that has ended.
+        let check = format!(
+            "check that kith runs on the inviting device, and that {KITH} invite --list there shows \
+             this invitation as open"
+        );
+        let forward = "forward kith's port on either router";
+        let (why, remedy) = match self.location.as_ref().and_then(|found| found.punching.as_ref()) {
+            _ if self.finder.is_failing() => DiscoveryState::Blocked.obstacle().expect("it is one"),
+            None => (
+                "global discovery has found no record of the inviting device",
+                format!("{check}; {KITH} doctor there tests its global discovery"),
+            ),
+            Some(punching) if punching.addrs.is_empty() => (
+                "no direct connection is possible: a router uses symmetric NAT, or one end has \
+                 only IPv4 and the other only IPv6",
+                forward.into(),
+            ),
+            Some(_) => (
+                "the inviting device does not answer where global discovery has last seen it",
+                format!("{check}; if so, {forward}"),
+            ),
+        };
+        let remedy = format!("nothing was changed; {remedy}");
+        Failure::Unreachable { reasons: vec![why.into()], remedy }
     }
 }
 

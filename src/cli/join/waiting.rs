@@ -98,7 +98,7 @@ impl Waiting {
     pub(super) async fn find_sponsor(
         self,
         attempt: &Attempt<'_>,
-        mut reasons: Vec<String>,
+        reasons: Vec<String>,
     ) -> Result<Found, Failure> {
         let Waiting { listener, command, mut far } = self;
         let failed = |error: io::Error| cannot_wait(error, "");
@@ -145,9 +145,12 @@ impl Waiting {
             }
         }
         drop(search);
-        reasons.extend(far.map(|far| far.reason().into()));
+        if let Some(far) = far {
+            return Err(far.failure());
+        }
         let remedy = format!(
             "nothing was changed; check that kith runs on the inviting device, and use the same invitation again. If \
+             neither device is reachable from outside, turn on global_discovery there, and make a new invitation. If \
              only this device is reachable, run there while it waits: {command}"
         );
         Err(Failure::Unreachable { reasons, remedy })

@@ -2,6 +2,7 @@
 
 use kith_api::shapes::Peer;
 use kith_health::Kind;
+use kith_mesh::peers::DiscoveryState;
 use kith_text::program::KITH;
 
 use super::super::super::error::Exit;
@@ -106,7 +107,7 @@ fn peers(answers: &DaemonFacts, now_ms: u64, out: &mut Vec<Check>) {
         }
     });
     host_names(answers, out);
-    offline_members(&offline, status.links == 0, now_ms, out);
+    offline_members(&offline, status.links == 0, answers.status.global_discovery, now_ms, out);
     let indirect: Vec<&Peer> =
         answers.peers.peers.iter().filter(|peer| peer.indirect.is_some()).collect();
     if !indirect.is_empty() {
@@ -163,7 +164,13 @@ fn host_names(answers: &DaemonFacts, out: &mut Vec<Check>) {
 }
 
 /// Lists the offline members. A device that is off looks like one that cannot be reached, so the remedy is for both.
-fn offline_members(offline: &[&Peer], alone: bool, now_ms: u64, out: &mut Vec<Check>) {
+fn offline_members(
+    offline: &[&Peer],
+    alone: bool,
+    discovery: DiscoveryState,
+    now_ms: u64,
+    out: &mut Vec<Check>,
+) {
     let report = |what: String| if alone { warning("peers", what, "") } else { ok("peers", what) };
     let describe = |peer: &&Peer| {
         let seen = match peer.since_ms {
@@ -190,6 +197,10 @@ fn offline_members(offline: &[&Peer], alone: bool, now_ms: u64, out: &mut Vec<Ch
          changes often, give it a dynamic DNS name, and set network.controller.listen.advertise to NAME:PORT there"
     );
     out.push(match alone {
+        true if discovery == DiscoveryState::Searching => {
+            let remedy = format!("{KITH} why NAME says what it has found out about a device");
+            warning("peers", "global discovery has not reached any of them", remedy)
+        }
         true => {
             let remedy = format!(
                 "if this device has left their network, one of them must be reachable from \

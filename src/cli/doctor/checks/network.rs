@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use kith_api::shapes::{PortProblem, Router};
-use kith_mesh::peers::Nat;
+use kith_mesh::peers::{DiscoveryState, Nat};
 use kith_settings::Switch;
 
 use super::super::facts::{
@@ -242,6 +242,10 @@ fn seeds(facts: &Facts, out: &mut Vec<Check>) {
         // The seeds are the former addresses of an inviter.
         return out.push(ok("seeds", "not needed: this node knows the addresses of its members"));
     }
+    if matches!(&facts.daemon, DaemonAnswer::Answers(answers) if answers.status.global_discovery == DiscoveryState::Searching)
+    {
+        return out.push(ok("seeds", "not needed: global discovery looks for the members"));
+    }
     let proxied = facts.seeds.iter().filter(|seed| seed.end == DialResult::Proxied).count();
     let was_dialled =
         |seed: &&SeedResult| !matches!(seed.end, DialResult::Myself | DialResult::Proxied);
@@ -303,15 +307,16 @@ fn ipv6(facts: &Facts, out: &mut Vec<Check>) {
     });
 }
 
-/// What keeps it from working is a problem only for a device that is cut off.
+/// That it is not used is a problem only for a device that is cut off.
 fn global_discovery(facts: &Facts, out: &mut Vec<Check>) {
     let DaemonAnswer::Answers(answers) = &facts.daemon else { return };
     if !answers.has_member_list || only_here(facts) {
         return;
     }
     let is_cut_off = !is_linked(facts) && answers.members().next().is_some();
-    out.push(match answers.status.global_discovery.obstacle() {
-        Some((what, remedy)) if is_cut_off => warning("discovery", what, remedy),
+    let state = answers.status.global_discovery;
+    out.push(match state.obstacle() {
+        Some((what, remedy)) if is_cut_off || state.is_on() => warning("discovery", what, remedy),
         Some((what, _)) => ok("discovery", what),
         None => ok("discovery", "global discovery is on, so devices in other networks are found"),
     });

@@ -199,10 +199,13 @@ impl Peers {
                 Some(_) => "this device has moved to another network".to_owned(),
                 None => format!("they are off, or an address has changed ({KITH} connect ADDRESS)"),
             };
-            let text = format!(
-                "no other device can be reached; {cause}. Away from home, one device must be \
-                 reachable from outside, or global discovery on; see {KITH} doctor"
-            );
+            let advice = match self.discovery_state().is_on() {
+                true => "Global discovery keeps looking for them",
+                false => {
+                    "Away from home, one device must be reachable from outside, or global discovery on"
+                }
+            };
+            let text = format!("no other device can be reached; {cause}. {advice}; see {KITH} doctor");
             (if saw_it_go { PeerProblem::Alone } else { PeerProblem::CutOff }, text)
         })
     }

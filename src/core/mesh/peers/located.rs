@@ -198,14 +198,16 @@ impl Peers {
         let text = match (self.located.state.obstacle(), self.located.windows.get(id)) {
             _ if self.home.listen.ip().to_canonical().is_loopback() => return None,
             (Some((why, remedy)), _) => format!("{why}; {remedy}"),
-            (None, None) => "global discovery has found no record of it: it is off, has no \
-                             internet, or does not use global discovery"
+            (None, None) => "global discovery has no current record of it: it is off, has no \
+                             internet, does not use global discovery, or has not heard of this device"
                 .into(),
             (None, Some(window)) if window.lanes.is_empty() => format!(
                 "no direct connection is possible without an open port: a router uses symmetric \
                  NAT, or one end has only IPv4 and the other only IPv6; {help}"
             ),
-            (None, Some(window)) if now < window.until => "trying hole punching".into(),
+            (None, Some(window)) if now < window.until => {
+                "trying hole punching at its last address; it may have stopped looking since".into()
+            }
             (None, Some(_)) => format!("hole punching failed; unless it is off, {help}"),
         };
         Some(Evidence { at_ms: self.known.calendar.unix_ms(now), text })

@@ -63,10 +63,10 @@ fn advice(peers: &Peers, now: Time) -> String {
 #[test]
 fn its_address_is_dialled_and_holes_are_punched_at_a_steady_pace_until_the_window_ends() {
     let mut peers = searching();
-    assert!(advice(&peers, Time(0)).contains("has found no record"));
+    assert!(advice(&peers, Time(0)).contains("has no current record"));
     let out = tell(&mut peers, Time(0), located(1, &["198.51.100.7:60000", "10.0.0.9:60000"]));
     assert_eq!(Vec::from_iter(dialled(&out).iter().map(|dial| dial.1)), [at("198.51.100.7:8100")]);
-    assert_eq!(advice(&peers, Time(0)), "trying hole punching");
+    assert!(advice(&peers, Time(0)).starts_with("trying hole punching"));
     let expected = (0..15).map(|n| (Time(0) + n * MEET_FOR, at("198.51.100.7:60000")));
     assert_eq!(punches(&mut peers, out), Vec::from_iter(expected));
     assert!(advice(&peers, Time(0) + WITHIN).contains("forward TCP port 8100 on either router"));
