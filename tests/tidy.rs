@@ -471,8 +471,9 @@ fn command(rest: &str, example: bool, program: &Command) -> Option<Vec<String>> 
         let is_flag = flag.len() < bare.len() && flag.starts_with(char::is_alphabetic);
         let capitals = !bare.contains(char::is_lowercase) && bare.contains(char::is_uppercase);
         let filled = bare.contains('{') || capitals && bare.len() > 1;
-        let no_prose =
-            bare.contains(['.', '/', '-', '\'']) || bare.contains(|c: char| c.is_ascii_digit());
+        let no_prose = bare.contains(['.', '/', '-', '_', '\''])
+            || bare.contains(|c: char| c.is_ascii_digit())
+            || bare == "true";
         if let Some(below) = verb.find_subcommand(bare) {
             (verb, value) = (below, false);
             said.push(bare.into());
