@@ -425,7 +425,7 @@ pub enum Effect {
     Ask {
         peer: NodeId,
         request: u64,
-        /// The [`FolderFrame::Ask`] or [`FolderFrame::AskMany`].
+        /// The [`FolderFrame::Ask`].
         frame: FolderFrame,
         /// Bytes of the answer.
         bytes: u32,
