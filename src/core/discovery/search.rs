@@ -168,11 +168,14 @@ impl Search {
 
     /// Does what is due. `poll_every`: the longest wait between two polls.
     pub fn advance(&mut self, poll_every: Duration, turn: &mut Turn) {
-        if turn.now >= self.next_round {
-            self.begin_round(turn);
-        }
+        // Both may find that a round is due now.
         self.write(poll_every, turn);
         self.review_round(poll_every, turn);
+        if turn.now >= self.next_round {
+            self.begin_round(turn);
+            // It ends at once if there is nobody to ask.
+            self.review_round(poll_every, turn);
+        }
         if turn.now >= self.next_poll {
             let known = self.read.as_ref().map(|read| read.seq);
             for dht in turn.dhts.iter_mut() {
