@@ -48,7 +48,7 @@ fn every_verb_that_shows_something_has_json() {
     for (args, names) in [
         (
             &["status"][..],
-            "id label version uptime_s listen state_dir nodes_alive links handshakes joined health problems problem_list unknown_devices counters nat",
+            "id label version uptime_s listen state_dir nodes_alive links handshakes joined health problems problem_list unknown_devices counters nat global_discovery",
         ),
         (&["invite"], "line network has_secret addrs reachable known_only private_only"),
         (&["peers"], "peers"),

@@ -95,7 +95,7 @@ fn changes_of_a_removed_device_wait_until_they_are_kept_or_discarded() {
         let advice = desk.node().tell(&["remove", "lap", "--yes"]);
         assert!(advice.contains("folder rekey notes"), "{advice}");
         vps.start();
-        until_notice(&desk, "2 changes of a removed");
+        until_notice(&desk, "2 changes of a lost, removed");
         desk.folder(&["rekey", "notes"]);
         assert_eq!(texts(&desk.files()), ["first"]);
         let notices = desk.status()["notices"].to_string();
