@@ -1,5 +1,5 @@
-//! The GlobalDiscovery actor: the actor around [`kith_discovery`]. It has sockets only while a device
-//! is sought.
+//! The GlobalDiscovery actor: the actor around [`kith_discovery`]. It has sockets only while a
+//! device is sought.
 
 use std::rc::Rc;
 use std::sync::Arc;

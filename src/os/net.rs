@@ -71,7 +71,8 @@ pub struct Ipv6Router {
 }
 
 impl Ipv6Router {
-    /// `None` if there is no such route, if it has no router, or if the routing table cannot be read.
+    /// `None` if there is no such route, if it has no router, or if the routing table cannot be
+    /// read.
     pub fn find() -> Option<Ipv6Router> {
         sys::ipv6_router().filter(|router| !router.gateway.is_unspecified())
     }

@@ -208,7 +208,7 @@ impl House {
                 return;
             }
             if skipped < limit {
-                // After a suspend, a search in the DHT begins anew.
+                // After a suspend, a search in the DHT restarts.
                 let is_slow = skipped < MINUTE || self.network.is_closed();
                 let tick = if is_slow { TICK } else { 10 * TICK };
                 (0..3).for_each(|_| self.skip(tick));

@@ -97,7 +97,7 @@ impl FarSearch {
 
     /// Why the search has not led to the inviter, and what would help.
     pub fn failure(&self) -> Failure {
-        // An inviter no longer looks for the holder of an invitation that has ended.
+        // An inviter looks only for the holders of open invitations.
         let check = format!(
             "check that kith runs on the inviting device, and that {KITH} invite --list there shows \
              this invitation as open"

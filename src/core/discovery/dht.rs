@@ -136,7 +136,7 @@ impl Dht {
         self.holders.get(target).map_or(0, |holders| holders.nodes.len())
     }
 
-    /// Finds the holders of a target anew, and reads their items.
+    /// Finds the holders of a target again, and reads their items.
     pub fn look_up(&mut self, now: Time, target: DhtId, out: &mut Vec<Effect>) {
         self.retain(|other| *other != target);
         let mut lookup = Lookup::new(target);

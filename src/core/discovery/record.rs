@@ -124,7 +124,8 @@ impl Slot {
         }
     }
 
-    /// None unless a holder of the secret has sealed this value, for this slot and with this number.
+    /// None unless a holder of the secret has sealed this value, for this slot and with this
+    /// number.
     pub fn open(&self, seq: i64, value: &[u8]) -> Option<AddressRecord> {
         let (nonce, sealed) = value.split_first_chunk()?;
         let (nonce, mut sealed) = (Nonce::assume_unique_for_key(*nonce), sealed.to_vec());

@@ -51,9 +51,9 @@ pub struct PortRequest {
 /// Asks for an early renewal. Receives the router's latest answer, or `None` if there is no router to ask.
 pub type Refresh = oneshot::Sender<Option<RouterPort>>;
 
-/// Keeps the port open on the router until `stop` resolves, and then closes it. `tell` is called with the state after
-/// each request, and with `None` at the end or when the router changes. `tell_pinhole` is the same for the router's
-/// IPv6 firewall.
+/// Keeps the port open on the router until `stop` resolves, and then closes it. `tell` is called
+/// with the state after each request, and with `None` at the end or when the router changes.
+/// `tell_pinhole` is the same for the router's IPv6 firewall.
 pub async fn keep_open(
     request: PortRequest,
     cadence: Cadence,

@@ -1,7 +1,7 @@
 //! Opens the node's port in the router's IPv6 firewall, by PCP (RFC 6887).
 //!
-//! The request must come from the public address that it is about. The library for PCP cannot choose
-//! its address, and would use the link-local one, like the router's.
+//! The request must come from the public address that it is about. The library for PCP cannot
+//! choose its address, and would use the link-local one, like the router's.
 
 use std::io;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr, SocketAddrV6};

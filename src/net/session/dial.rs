@@ -27,8 +27,8 @@ const FULL_SIZE_FOR: Duration = Duration::from_secs(3);
 const SMALL_SIZE_FOR: Duration = Duration::from_secs(5);
 /// Bytes in a small packet, without its headers: what Linux itself falls back to (`tcp_base_mss`).
 const SMALL_SEGMENT: u32 = 1024;
-/// The shortest and the longest interval between two calls of `connect` while two nodes dial each other. It grows,
-/// because the other node may not dial for a long time.
+/// The shortest and the longest interval between two calls of `connect` while two nodes dial each
+/// other. It grows, because the other node may not dial for a long time.
 const MEET_EVERY: (Duration, Duration) = (Duration::from_millis(3), Duration::from_millis(500));
 /// Maximum number of interfaces on which a link-local address without a zone is dialled.
 const ZONES_MAX: usize = 16;

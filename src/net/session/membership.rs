@@ -144,7 +144,8 @@ impl Sponsor {
         Sponsor::ask(shared, crypto, stream, Role::Acceptor, check).await
     }
 
-    /// Like [`Sponsor::connect`], with the inviter, which dials our port `port` from `addr` meanwhile.
+    /// Like [`Sponsor::connect`], with the inviter, which dials our port `port` from `addr`
+    /// meanwhile.
     pub async fn punch(
         shared: &LinkContext,
         crypto: &dyn Crypto,

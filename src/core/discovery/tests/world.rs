@@ -197,7 +197,8 @@ impl World {
                         self.former[1 - device].contains(&addr.ip())
                             || addr.ip() == public(addr.is_ipv6(), 999)
                     };
-                    // Liars can mislead a device about its address, but nobody can forge its record.
+                    // Liars can mislead a device about its address, but nobody can forge its
+                    // record.
                     assert!(location.peer == id(1 - device) && location.addrs.iter().all(is_true));
                     self.devices[device].located = Some((location, self.now));
                 }

@@ -1,4 +1,5 @@
-//! Dials the devices that global discovery has located, and says why one of them stays out of reach.
+//! Dials the devices that global discovery has located, and says why one of them stays out of
+//! reach.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

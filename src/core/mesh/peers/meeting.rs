@@ -31,7 +31,8 @@ const AGAIN_AFTER: Duration = Duration::from_secs(2);
 const REST: Duration = Duration::from_mins(10);
 /// How long the other end may take to agree.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
-/// The ports that a node may dial from to meet a peer. Programs do not usually listen on these ports.
+/// The ports that a node may dial from to meet a peer. Programs do not usually listen on these
+/// ports.
 pub const PUNCHING_PORTS: RangeInclusive<u16> = 49_152..=65_535;
 /// How long one attempt lasts.
 pub const MEET_FOR: Duration = Duration::from_secs(4);
@@ -282,7 +283,8 @@ impl Peers {
     }
 }
 
-/// Private addresses are not dialled, because the other end could name any machine in our private network.
+/// Private addresses are not dialled, because the other end could name any machine in our private
+/// network.
 pub fn may_punch(addr: &SocketAddr) -> bool {
     is_dialable(addr) && prefix(addr).is_some()
 }
