@@ -1,4 +1,4 @@
-"""Real programs that work in a synced folder, for the random folder test and the benchmark.
+"""Real programs that work in a synced folder, for the random folder test.
 
   folder_programs.py PROGRAM FOLDER NAME RECORDS SEED PACE   runs a program in FOLDER/apps/NAME until its input closes
   folder_programs.py check FOLDER RECORDS                    checks a copy of the folder afterwards

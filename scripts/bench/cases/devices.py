@@ -1,0 +1,50 @@
+"""The member list, and the overviews of a network."""
+
+import re
+
+from ..lab.failure import require
+from ..lab.lab import DISK_POLL_S
+from ..systems.device import Device, wait_until_online
+from ..systems.users import start_users
+from ..trial import Case, Trial
+
+
+def members_of(device: Device) -> set[str]:
+    return {member["name"] for member in device.get("members")["members"] if member["role"] != "removed"}
+
+
+def members(trial: Trial) -> None:
+    """Invite devices, look at the network, and rename and remove devices."""
+    lab = trial.lab
+    # Besides the devices that come and go, there is an admin, and a witness that must learn of each change.
+    names = ["admin", "witness", *(f"guest-{number:03}" for number in range(trial.size))]
+    machines = [lab.machine(name, host) for name, host in zip(names, lab.network.lan(len(names)), strict=True)]
+    admin, witness = start_users(trial, machines[:2])
+    guests = [Device(trial.kith, lab, machine) for machine in machines[2:]]
+    with trial.step("invite and join each"):
+        for guest in guests:
+            guest.up(admin.invite())
+        wait_until_online([admin.device, witness.device, *guests])
+    require(members_of(witness.device) == set(names), "the member list is wrong")
+
+    for overview in ("status", "devices", "members", "graph"):
+        with trial.step(overview):
+            listing = admin.overview(overview)
+        # The status of a large network only counts the devices.
+        expected = ["admin"] if overview == "status" else names[1:]
+        require(all(name in listing for name in expected), f"`{overview}` lacks a device")
+
+    with trial.step("health of another device"):
+        listing = admin.health("witness")
+    require(re.search(r"\bok\b", listing), f"the witness is not shown as healthy: {listing}")
+
+    with trial.step("rename one"):
+        admin.rename(guests[0].name, "renamed")
+        lab.wait("the witness to see the name", lambda: "renamed" in members_of(witness.device), DISK_POLL_S)
+
+    with trial.step("remove all"):
+        admin.remove(["renamed", *names[3:]])
+        lab.wait("the witness to see the removals", lambda: members_of(witness.device) == set(names[:2]), DISK_POLL_S)
+
+
+CASES = [Case("members", members, 3, "devices")]

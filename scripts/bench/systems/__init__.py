@@ -1,0 +1,1 @@
+"""How to start and drive kith and its peers. Nothing here measures."""
