@@ -85,19 +85,20 @@ fn files_and_changes_are_listed_and_one_path_is_fetched_with_the_best_of_several
     }
 }
 
-/// Forwards so many connections, and breaks each after 3 MiB. Returns its address.
-fn breaking_proxy(target: String, connections: usize) -> String {
+/// Forwards one connection for each limit, and ends it after so many KiB. Returns its address.
+fn breaking_proxy(target: String, limits: &'static [u64]) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("bound").to_string();
     std::thread::spawn(move || {
         for (caller, number) in listener.incoming().zip(0..) {
-            let (Ok(caller), true) = (caller, number < connections) else { continue };
+            let (Ok(caller), Some(limit)) = (caller, limits.get(number)) else { continue };
             let replica = TcpStream::connect(&target).expect("it listens");
             std::thread::scope(|scope| {
                 scope.spawn(|| io::copy(&mut &caller, &mut &replica));
                 scope.spawn(|| {
-                    io::copy(&mut (&replica).take(3 << 20), &mut &caller)
-                        .and(caller.shutdown(Shutdown::Both))
+                    // A reset would drop what a slow caller has not read yet.
+                    io::copy(&mut (&replica).take(limit << 10), &mut &caller)
+                        .and(caller.shutdown(Shutdown::Write))
                 });
             });
         }
@@ -112,7 +113,7 @@ fn a_recovery_goes_on_within_a_file_after_it_was_killed_and_after_its_connection
     desk.write("a", "first");
     desk.write_atomically("film", noise(1, 6_000 * KIB));
     desk.wait_for(&[&vps]);
-    let source = breaking_proxy(address(&vps), 1);
+    let source = breaking_proxy(address(&vps), &[4_800]);
     let log = fs::File::create(desk.at("log")).expect("created");
     let mut first = given_code(&desk, &["recover", &source, "recovered"])
         .stderr(log)
@@ -123,7 +124,7 @@ fn a_recovery_goes_on_within_a_file_after_it_was_killed_and_after_its_connection
     first.wait().expect("it ends");
     assert_refused(try_recover(&desk, &address(&vps), &["--change", "0"]), "another recovery");
     // Two connections do not carry the whole file.
-    let done = try_recover(&desk, &breaking_proxy(address(&vps), 2), &[]);
+    let done = try_recover(&desk, &breaking_proxy(address(&vps), &[600, 5_000]), &[]);
     assert!(done.code == Some(0) && done.stderr.contains("trying again"), "{done:?}");
     assert_eq!(files_in(&desk.at("recovered")), desk.files());
 }
