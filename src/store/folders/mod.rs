@@ -106,7 +106,7 @@ use self::staging::Staging;
 pub use self::staging::{Stored, UncheckedPart};
 use self::tables::{Change, Item, Tables};
 pub use self::tables::{FOLDERS_FILE, Folder, loss};
-use super::database::{DbError, encode};
+use super::database::DbError;
 use crate::attributes::AttributeWriter;
 use crate::paths;
 
@@ -212,12 +212,9 @@ impl FolderStore {
         let tables = site.tables();
         let Options { paused, confirm_deletes, .. } = self.options(id);
         if tables.item::<Options>(id, Item::Options).map_err(io::Error::other)?.is_none()
-            && let Err(error) = tables.migrate(id, encode(&Options::default()))
+            && let Err(error) = tables.put_item(id, Item::Options, &Options::default())
         {
-            log::warn!(
-                "files in {} are not reused for others until the next start: {error}",
-                site.root.display()
-            );
+            log::warn!("cannot save the options of {}: {error}", site.root.display());
         }
         site.resolve_root();
         site.partials.release_all();

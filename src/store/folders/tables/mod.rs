@@ -4,12 +4,13 @@
 mod lists;
 mod records;
 mod rows;
+mod sources;
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use kith_folders::state::FolderState;
 use kith_folders::{FolderId, FolderKey};
@@ -20,9 +21,11 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use self::lists::WaitingLists;
-pub(super) use self::records::{HistoryRow, Source, StoredFile};
+pub(super) use self::records::{HistoryRow, StoredFile};
 pub(super) use self::rows::Change;
 use self::rows::Unsaved;
+use self::sources::ContentNumbers;
+pub(super) use self::sources::Source;
 use crate::database::{
     CheckLevel, DatabaseSpec, DbError, RowChange, Table, commit, decode, encode, load,
 };
@@ -32,8 +35,6 @@ pub const FOLDERS_FILE: &str = "folders.redb";
 const FOLDERS: Table = TableDefinition::new("folders.list.1");
 /// Key: a path. Value: its row, followed since format 3 by the time at which the disk came into that state.
 const ROWS: Table = TableDefinition::new("folders.rows.1");
-/// Format 2 only, replaced by [`SOURCES`]. Key: the hash of a content. Value: the path of one file that has it.
-const CONTENTS: Table = TableDefinition::new("folders.contents.1");
 /// Key: the hash of a content with several pieces. Value: the hashes of these pieces. This is a cache.
 const LISTS: Table = TableDefinition::new("folders.lists.1");
 /// Key: the id of another node that may change the folder, or the id and [`READER`] for one that
@@ -46,14 +47,29 @@ const ITEMS: Table = TableDefinition::new("folders.items.1");
 const PARKED: Table = TableDefinition::new("folders.parked.1");
 /// Key: a path, a zero byte and a time. Value: a [`HistoryRow`].
 const HISTORY: Table = TableDefinition::new("folders.history.1");
-/// Key: the hash of a content and a [`Source`] that has it. The value is empty.
-const SOURCES: Table = TableDefinition::new("folders.sources.1");
+/// Key: the number of a content, its hash, and a [`Source`] that has it. The value is empty.
+const SOURCES: Table = TableDefinition::new("folders.sources.2");
+/// What format 2, and formats 3 to 9, had in its place.
+const SOURCES_BY_HASH: [Table; 2] =
+    [TableDefinition::new("folders.contents.1"), TableDefinition::new("folders.sources.1")];
 /// Key: a sequence number. Value: a line of the change log.
 const LOG: Table = TableDefinition::new("folders.log.1");
 const SPEC: DatabaseSpec<Folders> = DatabaseSpec {
     name: "the list of folders",
     loss: "folders must be joined again with their tickets; their files are untouched",
-    tables: &[FOLDERS, ROWS, CONTENTS, LISTS, MEMBERS, ITEMS, PARKED, HISTORY, SOURCES, LOG],
+    tables: &[
+        FOLDERS,
+        ROWS,
+        LISTS,
+        MEMBERS,
+        ITEMS,
+        PARKED,
+        HISTORY,
+        SOURCES,
+        LOG,
+        SOURCES_BY_HASH[0],
+        SOURCES_BY_HASH[1],
+    ],
     load: |read| load(read, FOLDERS),
 };
 
@@ -136,6 +152,7 @@ pub fn loss(dir: &Path) -> Option<String> {
 pub(super) struct Tables {
     unsaved: Mutex<Unsaved>,
     lists: Mutex<WaitingLists>,
+    numbers: OnceLock<Mutex<ContentNumbers>>,
     /// Why the last attempt to save has failed. The main thread reads this, so no disk call holds its lock.
     save_error: Mutex<Option<String>>,
     /// Held while rows are written, so that an old version of a row cannot overwrite a newer one.
@@ -164,8 +181,8 @@ impl Tables {
             _ => (None, Folders::new(), None),
         };
         let database = Mutex::new(database);
-        let (unsaved, lists, save_error, saving) = Default::default();
-        Ok((Tables { unsaved, lists, save_error, saving, path, database }, folders, aside))
+        let (unsaved, lists, numbers, save_error, saving) = Default::default();
+        Ok((Tables { unsaved, lists, numbers, save_error, saving, path, database }, folders, aside))
     }
 
     /// The state directory, if there is one.

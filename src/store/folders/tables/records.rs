@@ -1,19 +1,18 @@
-//! The records of a folder's history, and where each content can be read.
+//! The records of a folder's history.
 
 use std::ops::ControlFlow;
 
 use kith_folders::FolderId;
 use kith_folders::history::{Fate, HistoryRecord};
 use kith_folders::index::is_within;
+use parking_lot::Mutex;
 use redb::{ReadableTable, WriteTransaction};
 use serde::{Deserialize, Serialize};
 
-use super::{HISTORY, SOURCES, Tables, key};
+use super::sources::{ContentNumbers, Source, Sources};
+use super::{HISTORY, Tables, key};
 use crate::activity;
 use crate::database::{DbError, decode, encode};
-
-/// Maximum number of sources of one content that are tried.
-const SOURCES_MAX: usize = 4;
 
 pub(super) type Writable<'a> = redb::Table<'a, &'static [u8], &'static [u8]>;
 
@@ -38,22 +37,11 @@ pub struct StoredFile {
     pub modified_ns: i64,
 }
 
-/// A file that has a content.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Source {
-    /// The file at this path of the folder.
-    Live(String),
-    /// The stored file of the record with this path and time.
-    History(String, u64),
-}
-
-impl Source {
-    pub(super) fn key(&self, id: &FolderId, hash: &[u8; 32]) -> Vec<u8> {
-        [&id.0[..], hash, &encode(self)].concat()
-    }
-
-    fn of_key(key: &[u8]) -> Option<Source> {
-        decode(key.get(size_of::<FolderId>() + 32..)?)
+impl HistoryRow {
+    /// Its stored file, if it has one, and the hash of the content.
+    pub(super) fn as_source(&self, path: &str) -> Option<([u8; 32], Source)> {
+        let content = self.stored.and(self.record.seen.kind.content())?;
+        Some((content.hash, Source::History(path.into(), self.record.until_ms)))
     }
 }
 
@@ -61,39 +49,11 @@ fn record_key(id: &FolderId, path: &str, until_ms: u64) -> Vec<u8> {
     [&id.0[..], path.as_bytes(), &[0], &until_ms.to_be_bytes()].concat()
 }
 
-fn path_of(key: &[u8]) -> Option<&str> {
+pub(super) fn path_of(key: &[u8]) -> Option<&str> {
     super::path_in(key.get(..key.len().checked_sub(1 + size_of::<u64>())?)?)
 }
 
 impl Tables {
-    /// Files that have a content; those in the folder come first.
-    pub fn sources(&self, id: &FolderId, hash: &[u8; 32]) -> Result<Vec<Source>, DbError> {
-        let mut sources = self.sources_from(id, hash, Source::Live(String::new()))?;
-        if sources.len() == SOURCES_MAX {
-            sources.retain(|source| matches!(source, Source::Live(_)));
-            sources.extend(self.sources_from(id, hash, Source::History(String::new(), 0))?);
-        }
-        Ok(sources)
-    }
-
-    fn sources_from(
-        &self,
-        id: &FolderId,
-        hash: &[u8; 32],
-        first: Source,
-    ) -> Result<Vec<Source>, DbError> {
-        let mut sources = Vec::new();
-        self.visit(SOURCES, &key(id, hash), &first.key(id, hash), &mut |key, _| {
-            sources.extend(Source::of_key(key));
-            if sources.len() < SOURCES_MAX {
-                ControlFlow::Continue(())
-            } else {
-                ControlFlow::Break(())
-            }
-        })?;
-        Ok(sources)
-    }
-
     pub fn record(
         &self,
         id: &FolderId,
@@ -137,8 +97,9 @@ impl Tables {
         edit: impl FnOnce(&mut Records) -> Result<(), redb::Error>,
     ) -> Result<(), DbError> {
         self.guarded(|database| {
+            let numbers = self.numbers(database)?;
             let transaction = database.begin_write()?;
-            edit(&mut Records::new(&transaction)?)?;
+            edit(&mut Records::new(&transaction, numbers)?)?;
             Ok(activity::commit(transaction)?)
         })
     }
@@ -147,14 +108,17 @@ impl Tables {
 /// Changes records, and keeps the sources in step with them.
 pub struct Records<'a> {
     history: Writable<'a>,
-    pub(super) sources: Writable<'a>,
+    pub(super) sources: Sources<'a>,
 }
 
 impl<'a> Records<'a> {
-    pub(super) fn new(transaction: &'a WriteTransaction) -> Result<Records<'a>, redb::Error> {
+    pub(super) fn new(
+        transaction: &'a WriteTransaction,
+        numbers: &'a Mutex<ContentNumbers>,
+    ) -> Result<Records<'a>, redb::Error> {
         Ok(Records {
             history: transaction.open_table(HISTORY)?,
-            sources: transaction.open_table(SOURCES)?,
+            sources: Sources::new(transaction, numbers)?,
         })
     }
 
@@ -168,8 +132,8 @@ impl<'a> Records<'a> {
         while self.history.get(&record_key(id, path, row.record.until_ms)[..])?.is_some() {
             row.record.until_ms = row.record.until_ms.wrapping_add(1);
         }
-        if let Some(source) = source_key(id, path, &row) {
-            self.sources.insert(&source[..], &[][..])?;
+        if let Some((hash, source)) = row.as_source(path) {
+            self.sources.insert(id, &hash, &source)?;
         }
         self.history.insert(&record_key(id, path, row.record.until_ms)[..], &encode(&row)[..])?;
         Ok(())
@@ -185,8 +149,8 @@ impl<'a> Records<'a> {
             .history
             .remove(&record_key(id, path, until_ms)[..])?
             .and_then(|row| decode::<HistoryRow>(row.value()));
-        if let Some(source) = row.as_ref().and_then(|row| source_key(id, path, row)) {
-            self.sources.remove(&source[..])?;
+        if let Some((hash, source)) = row.as_ref().and_then(|row| row.as_source(path)) {
+            self.sources.remove(id, &hash, &source)?;
         }
         Ok(row)
     }
@@ -223,16 +187,4 @@ impl<'a> Records<'a> {
             None => Ok(()),
         }
     }
-
-    /// Whether a file in the folder has this content.
-    pub(super) fn is_live(&self, id: &FolderId, hash: &[u8; 32]) -> Result<bool, redb::Error> {
-        let first = Source::Live(String::new()).key(id, hash);
-        let end = Source::History(String::new(), 0).key(id, hash);
-        Ok(self.sources.range(&first[..]..&end[..])?.next().transpose()?.is_some())
-    }
-}
-
-fn source_key(id: &FolderId, path: &str, row: &HistoryRow) -> Option<Vec<u8>> {
-    let content = row.stored.and(row.record.seen.kind.content())?;
-    Some(Source::History(path.into(), row.record.until_ms).key(id, &content.hash))
 }

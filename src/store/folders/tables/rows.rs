@@ -12,16 +12,15 @@ use kith_folders::event::RowUpdate;
 use kith_folders::history::{Fate, HistoryRecord};
 use kith_folders::index::{FolderPath, Index, Row, is_within};
 use kith_folders::status::{Action, LogEntry};
-use parking_lot::MutexGuard;
+use parking_lot::{Mutex, MutexGuard};
 use redb::{Database, ReadableDatabase, ReadableTable, TableError, WriteTransaction};
 
 use super::lists::WaitingLists;
-use super::records::{HistoryRow, Records, Source, StoredFile, Writable};
-use super::{
-    CONTENTS, ITEMS, Item, LISTS, LOG, PARKED, ROWS, SOURCES, Tables, item_change, key, path_in,
-};
+use super::records::{HistoryRow, Records, StoredFile, Writable};
+use super::sources::{ContentNumbers, Source};
+use super::{ITEMS, Item, LISTS, LOG, PARKED, ROWS, Tables, key, path_in};
 use crate::activity;
-use crate::database::{DbError, RowChange, commit, decode, encode};
+use crate::database::{DbError, decode, encode};
 
 /// Number of saved rows that [`Tables::visit_page`] reads.
 const PAGE_ROWS: usize = 256;
@@ -68,7 +67,7 @@ pub(super) struct Unsaved {
 }
 
 /// A row, and since when the disk is in that state; 0 if that is unknown.
-fn decode_row(bytes: &[u8]) -> Option<(Row, u64)> {
+pub(super) fn decode_row(bytes: &[u8]) -> Option<(Row, u64)> {
     match postcard::take_from_bytes(bytes).ok()? {
         (row, []) => Some((row, 0)),
         (row, rest) => Some((row, decode(rest)?)),
@@ -112,8 +111,9 @@ impl Tables {
         if all.changes.is_empty() && all.items.is_empty() {
             return Ok(());
         }
-        let written =
-            self.with_waiting_lists(|lists| self.guarded(|database| write(database, &all, lists)));
+        let written = self.with_waiting_lists(|lists| {
+            self.guarded(|database| write(database, self.numbers(database)?, &all, lists))
+        });
         if written.is_ok() {
             *self.unsaved() = Unsaved::default();
         }
@@ -264,9 +264,10 @@ impl Tables {
         self.save(id, Vec::new(), Vec::new())?;
         let _saving = self.saving.lock();
         self.guarded(|database| {
+            let numbers = self.numbers(database)?;
             let saved = database.begin_read()?;
             let transaction = database.begin_write()?;
-            let mut writer = Writer::new(&transaction)?;
+            let mut writer = Writer::new(&transaction, numbers)?;
             let rows = match saved.open_table(ROWS) {
                 Err(TableError::TableDoesNotExist(_)) => return Ok(()),
                 opened => opened?,
@@ -292,29 +293,16 @@ impl Tables {
         })?;
         Ok(lines.into_iter().rev().take(limit).collect())
     }
-
-    /// Brings a folder from format 2 to format 3. `options`: its encoded options, which mark it as migrated.
-    pub fn migrate(&self, id: &FolderId, options: Vec<u8>) -> Result<(), DbError> {
-        let mut changes = self.removal_of(CONTENTS, id)?;
-        self.visit_rows(id, "", |path, row| {
-            let source = row
-                .kind()
-                .content()
-                .map(|content| Source::Live(path.into()).key(id, &content.hash));
-            changes.extend(source.map(|key| RowChange {
-                table: SOURCES,
-                key,
-                value: Some(Vec::new()),
-            }));
-        })?;
-        changes.push(item_change(id, Item::Options, Some(options)));
-        self.guarded(|database| commit(database, &changes))
-    }
 }
 
-fn write(database: &Database, unsaved: &Unsaved, lists: &WaitingLists) -> Result<(), redb::Error> {
+fn write(
+    database: &Database,
+    numbers: &Mutex<ContentNumbers>,
+    unsaved: &Unsaved,
+    lists: &WaitingLists,
+) -> Result<(), redb::Error> {
     let transaction = database.begin_write()?;
-    let mut writer = Writer::new(&transaction)?;
+    let mut writer = Writer::new(&transaction, numbers)?;
     for (key, list) in lists {
         writer.lists.insert(&key[..], &list[..])?;
     }
@@ -349,12 +337,15 @@ struct Writer<'a> {
 }
 
 impl<'a> Writer<'a> {
-    fn new(transaction: &'a WriteTransaction) -> Result<Writer<'a>, redb::Error> {
+    fn new(
+        transaction: &'a WriteTransaction,
+        numbers: &'a Mutex<ContentNumbers>,
+    ) -> Result<Writer<'a>, redb::Error> {
         Ok(Writer {
             rows: transaction.open_table(ROWS)?,
             parked: transaction.open_table(PARKED)?,
             lists: transaction.open_table(LISTS)?,
-            records: Records::new(transaction)?,
+            records: Records::new(transaction, numbers)?,
         })
     }
 
@@ -407,14 +398,17 @@ impl<'a> Writer<'a> {
         }
         let source = Source::Live(path.into());
         if let Some(content) = old.content() {
-            self.records.sources.remove(&source.key(id, &content.hash)[..])?;
-            if content.pieces() > 1 && !self.records.is_live(id, &content.hash)? && new.is_live() {
+            self.records.sources.remove(id, &content.hash, &source)?;
+            if content.pieces() > 1
+                && !self.records.sources.is_live(id, &content.hash)?
+                && new.is_live()
+            {
                 // The list of a deleted file stays until the next collection, because the file may have been moved.
                 self.lists.remove(&key(id, &content.hash)[..])?;
             }
         }
         if let Some(content) = new.content() {
-            self.records.sources.insert(&source.key(id, &content.hash)[..], &[][..])?;
+            self.records.sources.insert(id, &content.hash, &source)?;
         }
         Ok(())
     }
