@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::entry::Kind;
 use crate::index::{FolderPath, Seen, above};
 use crate::packed::PackedMap;
+use crate::replica::{decode, encode};
 use crate::status::PATHS_SHOWN;
 
 /// Maximum length of the names and values of a path's extended attributes.
@@ -192,6 +193,37 @@ pub struct WantedAttributes {
     pub twin: Option<FolderPath>,
     /// Whether the file was just written, so that a hard link may replace it.
     pub is_new: bool,
+}
+
+/// All attributes that a restore puts back. A restore by time checks those of every file, so
+/// these are packed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct WantedList {
+    files: PackedMap,
+    /// Directories, pipes and device nodes. Each directory comes after what is in it.
+    pub others: Vec<WantedAttributes>,
+}
+
+impl WantedList {
+    pub(crate) fn add_file(&mut self, file: &WantedAttributes) {
+        let WantedAttributes { path, attributes, version, twin, is_new } = file;
+        self.files.insert(path, &encode(&(attributes, version, twin.as_deref(), is_new)));
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.files.is_empty() && self.others.is_empty()
+    }
+
+    /// All of them, in the order in which they must be put back.
+    pub fn iter(&self) -> impl Iterator<Item = WantedAttributes> {
+        let files = self.files.within("").map(|(path, value)| {
+            let (attributes, version, twin, is_new): (_, _, Option<String>, _) =
+                decode(value).expect("the list has encoded it");
+            let (path, twin) = (path.into(), twin.map(FolderPath::from));
+            WantedAttributes { path, attributes, version, twin, is_new }
+        });
+        files.chain(self.others.iter().cloned())
+    }
 }
 
 /// How far attributes were put back.

@@ -10,7 +10,7 @@ use kith_pieces::event::Policy;
 use kith_pieces::frame::Reject;
 use serde::{Deserialize, Serialize};
 
-use super::attributes::{AttributeReport, ScannedAttributes, WantedAttributes};
+use super::attributes::{AttributeReport, ScannedAttributes, WantedList};
 use super::browsing::search::Search;
 use super::browsing::{BrowseError, BrowseOutcome, DiskResult, DiskTask, Request};
 use super::cause::Cause;
@@ -496,7 +496,7 @@ pub enum Effect {
         /// As [`RestoreOptions::to`]. The paths are then below that directory.
         to: Option<String>,
         dry_run: bool,
-        wanted: Vec<WantedAttributes>,
+        wanted: WantedList,
     },
     /// A stopped folder can run again: finish its interrupted changes and read its index. `Open` follows.
     Reopen(FolderId),

@@ -17,7 +17,7 @@ const GROWTH_BYTES: usize = 256;
 ///
 /// A block holds the items from its key up to the key of the next block. An item is three lengths, the part of its path
 /// after the prefix that it shares with the block's key, and its value.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PackedMap {
     blocks: BTreeMap<Box<[u8]>, Vec<u8>>,
     len: usize,

@@ -58,7 +58,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use kith_folders::attributes::{AttributeReport, WantedAttributes};
+use kith_folders::attributes::{AttributeReport, WantedList};
 use kith_folders::entry::Content;
 use kith_folders::event::{
     Apply, ApplyObstacle, Event, FileState, OpenFolder, RowUpdate, Tidy, WriteError,
@@ -310,7 +310,7 @@ impl FolderStore {
         id: &FolderId,
         to: Option<&str>,
         dry_run: bool,
-        wanted: &[WantedAttributes],
+        wanted: &WantedList,
     ) -> AttributeReport {
         let write = || {
             let site = self.site_or_error(id)?;
@@ -326,8 +326,8 @@ impl FolderStore {
                 return Ok(AttributeReport::default());
             };
             let mut writer = AttributeWriter::new(&top, dry_run);
-            writer.open_directories(wanted);
-            wanted.iter().for_each(|one| writer.write(one));
+            writer.open_directories(&wanted.others);
+            wanted.iter().for_each(|one| writer.write(&one));
             Ok(writer.report)
         };
         write().unwrap_or_else(|error: io::Error| {

@@ -1,5 +1,7 @@
 //! Runs the replicas of a folder, and does their actions.
 
+use std::sync::Arc;
+
 use kith_mesh::NodeId;
 
 use super::replicas::{Action, Change, Delivery, Replica};
@@ -193,11 +195,12 @@ impl Folder {
         turn: &mut Turn,
     ) {
         let folder = view!(self);
+        let history = history.map(Arc::<ReplicaHistory>::from);
         let mut page = (0, Err(String::new()));
-        if let Some((mut history, replica)) = history.zip(self.replicas.get_mut(id)) {
-            self.restores.date_listing(query, &history, &folder, turn);
-            self.restores.take_attributes(query, &mut history, turn.unix_ms);
-            page = (history.now_ms, Ok((replica.versions(history.versions), None)));
+        if let Some((history, replica)) = history.as_ref().zip(self.replicas.get_mut(id)) {
+            self.restores.date_listing(query, history, &folder, turn);
+            self.restores.take_attributes(query, history, turn.unix_ms);
+            page = (history.now_ms, Ok((replica.versions(history, folder.index), None)));
         }
         let asked = (Some(Holder::Replica(*id)), query);
         self.restores.listed(asked, page, &folder, &mut self.replicas, turn);

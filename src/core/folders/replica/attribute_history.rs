@@ -1,13 +1,12 @@
-//! The attributes that some paths have had, and the versions that they belong to.
+//! The attributes that some paths have had.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 
 use kith_mesh::NodeId;
 
 use super::log::OpenRecord;
 use crate::attributes::Attributes;
-use crate::index::{Seen, is_within};
+use crate::index::is_within;
 
 /// Of a directory, whose time changes all day, only this many states are kept: the newest ones.
 const OF_PATH_MAX: usize = 1_024;
@@ -20,8 +19,6 @@ pub(crate) struct AttributeHistory {
     pub recorder: Option<NodeId>,
     /// The changes of each path, with the numbers of their records.
     changes: BTreeMap<String, Vec<(u64, Option<Attributes>)>>,
-    /// The versions of each path, with the records that have begun and ended them.
-    versions: BTreeMap<String, Vec<(Range<u64>, Seen)>>,
 }
 
 impl AttributeHistory {
@@ -46,12 +43,6 @@ impl AttributeHistory {
                 changes.remove(changes.windows(2).position(is_time).map_or(0, |at| at + 1));
             }
             changes.push((*number, new.clone()));
-        }
-    }
-
-    pub(super) fn add_version(&mut self, path: &str, numbers: Range<u64>, seen: &Seen) {
-        if !self.changes.is_empty() {
-            self.versions.entry(path.to_owned()).or_default().push((numbers, seen.clone()));
         }
     }
 
@@ -81,29 +72,4 @@ impl AttributeHistory {
         }
         names
     }
-
-    /// The version that each path had.
-    pub fn versions_at(&self, moment: u64) -> impl Iterator<Item = (&str, &Seen)> {
-        self.versions.iter().filter_map(move |(path, versions)| {
-            let (_, seen) = versions.iter().find(|(numbers, _)| spans(numbers, moment))?;
-            Some((&**path, seen))
-        })
-    }
-
-    /// The moment whose attributes belong to a version: the given one if the path had the version
-    /// then, or else the last one at which it had. For a version that never reached the replica, it
-    /// is the last moment at which the path existed.
-    pub fn moment_of(&self, path: &str, version: &Seen, preferred: Option<u64>) -> Option<u64> {
-        let versions = self.versions.get(path)?;
-        let mut spells =
-            versions.iter().filter(|(_, seen)| seen == version).map(|(numbers, _)| numbers);
-        let preferred =
-            preferred.filter(|moment| spells.clone().any(|spell| spans(spell, *moment)));
-        preferred
-            .or(spells.next_back().or(versions.last().map(|(last, _)| last)).map(|spell| spell.end))
-    }
-}
-
-fn spans(numbers: &Range<u64>, moment: u64) -> bool {
-    numbers.start < moment && moment <= numbers.end
 }

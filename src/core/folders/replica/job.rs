@@ -11,6 +11,7 @@ use kith_mesh::access::ReplicaKeys;
 use kith_pieces::sha256::{Method, digests};
 
 use super::archive::Archive;
+use super::attribute_history::AttributeHistory;
 use super::cipher::{KeyId, Sealer, StorageKey};
 use super::code::{RecoveryCode, anchor_of};
 use super::dating::Dating;
@@ -18,7 +19,6 @@ use super::download::Download;
 pub use super::download::{Flaw, StoredPart};
 pub(crate) use super::history::LoggedVersion;
 pub use super::history::ReplicaHistory;
-use super::history::Timeline;
 use super::keys::{KeyGrant, PublicKey, SecretKey, shared_secret};
 use super::log::{Keyring, LogPosition, LogReader, OpenRecord};
 use super::log_copy::LogCopy;
@@ -31,6 +31,7 @@ use super::record::{
     RecordHeader, Recorder,
 };
 use super::recovery::RecoveryError;
+use super::timeline::Timeline;
 pub use super::upload::Skipped;
 use super::upload::Upload;
 use super::{FORMAT, RecentObjects};
@@ -413,12 +414,16 @@ fn history(
     let summary = log.begin(replica)?;
     let numbers = summary.first..summary.head.next;
     let mut dating = Dating::new(numbers.clone(), now_ms.max(summary.now_ms));
-    let mut timeline = Timeline::default();
+    let (mut timeline, mut attributes) = (Timeline::default(), AttributeHistory::default());
     let position = log.visit(replica, numbers, |dated, record| {
         dating.add(dated);
-        record.inspect(|record| timeline.add(scope, record));
+        if let Some(record) = &record {
+            timeline.add(scope, record);
+            attributes.add(scope, record);
+        }
     })?;
-    let history = timeline.finish(dating, position.whole_from, replica.summary()?.now_ms);
+    let now_ms = replica.summary()?.now_ms;
+    let history = ReplicaHistory::new(timeline, attributes, dating, position.whole_from, now_ms);
     Ok(Done::History(Box::new(history)))
 }
 

@@ -50,6 +50,7 @@ mod stock;
 pub mod testing;
 #[cfg(test)]
 mod tests;
+pub(super) mod timeline;
 mod upkeep;
 mod upload;
 

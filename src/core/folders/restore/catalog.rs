@@ -12,6 +12,7 @@ use crate::browsing::search::Search;
 use crate::entry::Entry;
 use crate::history::{Fate, HistoryRecord, ListedRecord};
 use crate::index::{FolderPath, Index, Row, Seen, is_within};
+use crate::packed::PackedMap;
 
 const VERSIONS_MAX: usize = 4 << 20;
 /// Maximum number of versions that only read-only members have named. Further ones are ignored.
@@ -82,8 +83,11 @@ impl RestoreCandidate {
 #[derive(Debug, Default)]
 pub struct Catalog {
     pub paths: BTreeMap<FolderPath, Vec<RestoreCandidate>>,
-    /// When each current file came into this node's index, Unix milliseconds. Only a restore by time asks for that.
-    pub current_since_ms: BTreeMap<FolderPath, u64>,
+    /// The time of a restore, Unix milliseconds.
+    pub at_ms: u64,
+    /// The paths whose current state came into this node's index after that time. Only a restore by
+    /// time asks for that. The values are empty.
+    pub arrived_later: PackedMap,
     /// The current files that this device does not keep. Only a listing has them.
     elsewhere: BTreeMap<FolderPath, FileVersion>,
     /// For a restore by time, unless the time means this disk.
@@ -96,36 +100,36 @@ pub struct Catalog {
 }
 
 impl Catalog {
-    /// Adds records at and below `scope`. The local ones must come first.
+    /// Precedes each page of records.
+    pub fn begin(&mut self, source: Source) {
+        if let Source::Member { id, trusted: true, is_dated: false, .. } = source {
+            self.snapshot.iter_mut().for_each(|snapshot| snapshot.leave_out(id.device()));
+        }
+    }
+
+    /// Adds a record, if it is at or below `scope`. The local ones must come first.
     pub fn add(
         &mut self,
         scope: &str,
         source: Source,
-        records: impl Iterator<Item = ListedRecord>,
+        listed: ListedRecord,
     ) -> Result<(), FolderRefusal> {
-        if let Source::Member { id, trusted: true, is_dated: false, .. } = source {
-            self.snapshot.iter_mut().for_each(|snapshot| snapshot.leave_out(id.device()));
+        let kind = &listed.record.seen.kind;
+        let valid = kind.is_live() && kind.content().is_none_or(|content| content.is_valid());
+        if !valid || !is_within(&listed.path, scope) || check_path(&listed.path).is_err() {
+            return Ok(());
         }
-        for listed in records {
-            let kind = &listed.record.seen.kind;
-            let valid = kind.is_live() && kind.content().is_none_or(|content| content.is_valid());
-            if valid && is_within(&listed.path, scope) && check_path(&listed.path).is_ok() {
-                if *listed.path == *scope {
-                    self.add_state(source, &listed.record);
-                }
-                match (&mut self.snapshot, source) {
-                    (Some(snapshot), Source::Local) => {
-                        snapshot.add(None, 0, &listed.path, &listed.record)
-                    }
-                    (
-                        Some(snapshot),
-                        Source::Member { id, trusted: true, ahead_ms, is_dated: true },
-                    ) => snapshot.add(Some(id.device()), ahead_ms, &listed.path, &listed.record),
-                    _ => {}
-                }
-                self.add_one(source, listed);
+        if *listed.path == *scope {
+            self.add_state(source, &listed.record);
+        }
+        match (&mut self.snapshot, source) {
+            (Some(snapshot), Source::Local) => snapshot.add(None, 0, &listed.path, &listed.record),
+            (Some(snapshot), Source::Member { id, trusted: true, ahead_ms, is_dated: true }) => {
+                snapshot.add(Some(id.device()), ahead_ms, &listed.path, &listed.record)
             }
+            _ => {}
         }
+        self.add_one(source, listed);
         let count = self.snapshot.as_ref().map_or(0, Snapshot::len).max(self.versions);
         if count > VERSIONS_MAX { Err(FolderRefusal::TooMany) } else { Ok(()) }
     }
@@ -167,7 +171,9 @@ impl Catalog {
     ) {
         let Source::Member { id, trusted, ahead_ms, .. } = source else {
             if record.fate == Fate::Current {
-                self.current_since_ms.insert((&*path).into(), record.since_ms);
+                if record.since_ms > self.at_ms {
+                    self.arrived_later.insert(&path, &[]);
+                }
                 return;
             }
             let candidate = RestoreCandidate {
@@ -230,7 +236,6 @@ impl Catalog {
 
     /// Orders the versions, after all records are added.
     pub fn finish(&mut self) {
-        self.snapshot.iter_mut().for_each(Snapshot::finish);
         self.paths.retain(|_, candidates| {
             candidates.retain(|candidate| candidate.vouched);
             candidates.sort_by_key(|candidate| candidate.record.until_ms);

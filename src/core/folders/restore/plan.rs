@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use itertools::{Either, Itertools};
+
 use super::catalog::{Catalog, RestoreCandidate, describe_current};
 use super::snapshot::{Snapshot, Then};
 use super::{FileVersion, FolderRefusal, LISTED_MAX, RestoreOptions, RestoreReport, Select};
@@ -98,21 +100,24 @@ pub fn plan(
     tracked_since_ms: u64,
 ) -> Result<(RestorePlan, RestoreReport), FolderRefusal> {
     let is_file = is_file(catalog, index, scope);
-    let paths =
-        if is_file { BTreeSet::from([scope.clone()]) } else { paths_below(catalog, index, scope) };
+    let paths = match is_file {
+        true => Either::Left(std::iter::once(scope.clone())),
+        false => Either::Right(paths_below(catalog, index, scope)),
+    };
     let mut plan = RestorePlan::empty(catalog, index, scope);
     let mut report = RestoreReport::default();
-    for path in &paths {
+    for path in paths {
+        let path = &path;
         let row = index.get(path);
         let row = row.as_ref();
         let candidates = catalog.paths.get(path).map_or(&[][..], Vec::as_slice);
         let choice = match options.select {
             Select::At(at_ms) => {
-                let since_ms = catalog.current_since_ms.get(path).copied().unwrap_or(0);
+                let is_later = catalog.arrived_later.get(path).is_some();
                 elsewhere(catalog, path, candidates, row, at_ms >= tracked_since_ms)
                     // The folder itself gets that version by syncing.
                     .filter(|choice| options.to.is_some() || !matches!(choice, Choice::Absent))
-                    .unwrap_or_else(|| at(candidates, row, since_ms, at_ms, tracked_since_ms))
+                    .unwrap_or_else(|| at(candidates, row, is_later, at_ms, tracked_since_ms))
             }
             // This is planned by `Undo`.
             Select::BeforeRemoval => Choice::Nothing,
@@ -191,12 +196,17 @@ fn is_file(catalog: &Catalog, index: &Index, path: &str) -> bool {
     !path.is_empty() && !index.has_below(path) && own.map(latest).max() > below.map(latest).max()
 }
 
-fn paths_below(catalog: &Catalog, index: &Index, scope: &str) -> BTreeSet<FolderPath> {
+/// All paths that exist or have a history, in order.
+fn paths_below<'a>(
+    catalog: &'a Catalog,
+    index: &'a Index,
+    scope: &'a str,
+) -> impl Iterator<Item = FolderPath> {
     let live = index
         .starting_with(scope)
-        .filter(|(path, row)| is_within(path, scope) && row.kind().is_live());
+        .filter(move |(path, row)| is_within(path, scope) && row.kind().is_live());
     let elsewhere = catalog.snapshot.iter().flat_map(Snapshot::paths);
-    live.map(|(path, _)| path).chain(catalog.paths.keys().chain(elsewhere).cloned()).collect()
+    live.map(|(path, _)| path).merge(catalog.paths.keys().cloned()).merge(elsewhere).dedup()
 }
 
 /// The newest earlier version of a file, preferably one with other content.
@@ -237,7 +247,7 @@ fn elsewhere<'a>(
     let mut own = candidates.iter().filter(|one| one.local).map(|one| &one.record);
     let has_come_here = match then {
         Then::Was(seen) => {
-            row.is_some_and(|row| row.seen() == *seen) || own.any(|one| one.seen == *seen)
+            row.is_some_and(|row| seen.is(&row.seen())) || own.any(|one| seen.is(&one.seen))
         }
         _ => row.is_none_or(|row| !row.kind().is_live()) || own.any(|one| one.fate.left_nothing()),
     };
@@ -258,22 +268,21 @@ fn elsewhere<'a>(
             (snapshot.is_on_replica() && !is_tracked).then_some(Choice::Nothing)
         }
         Then::Deleted => Some(Choice::Nothing),
-        Then::Was(seen) if row.is_some_and(|row| row.seen() == *seen) => Some(Choice::Current),
+        Then::Was(seen) if row.is_some_and(|row| seen.is(&row.seen())) => Some(Choice::Current),
         Then::Was(seen) => {
-            let position = candidates.iter().rposition(|one| one.record.seen == *seen);
-            let is_absent =
-                seen.kind.has_content() && row.is_none_or(|row| !row.kind().is_like(&seen.kind));
+            let position = candidates.iter().rposition(|one| seen.is(&one.record.seen));
+            let is_absent = seen.has_content() && row.is_none_or(|row| !seen.is_like(row.kind()));
             position.map(|at| available(candidates, at)).or(is_absent.then_some(Choice::Absent))
         }
     }
 }
 
-/// The state of a path at a time. This node's own records decide for the time that they cover. `since_ms`: when
-/// the row got its state.
+/// The state of a path at a time. This node's own records decide for the time that they cover. `is_later`: whether
+/// the row got its state after that time.
 fn at<'a>(
     candidates: &'a [RestoreCandidate],
     row: Option<&Row>,
-    since_ms: u64,
+    is_later: bool,
     at_ms: u64,
     tracked_since_ms: u64,
 ) -> Choice<'a> {
@@ -287,7 +296,7 @@ fn at<'a>(
     else {
         let was_there = |row: &Row| {
             let predates = !tracked && row.seen().modified_ns / 1_000_000 <= at_ms.cast_signed();
-            row.kind().is_live() && (since_ms <= at_ms || existed.is_some() || predates)
+            row.kind().is_live() && (!is_later || existed.is_some() || predates)
         };
         return if row.is_some_and(was_there) { Choice::Current } else { Choice::Nothing };
     };

@@ -1,6 +1,6 @@
 //! Follows the log of a replica.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,8 +12,9 @@ use crate::event::Effect;
 use crate::folder::{FolderView, Turn};
 use crate::frame::MEMBERS_MAX;
 use crate::history::{Fate, ListedRecord};
+use crate::index::Index;
 use crate::problem::FolderProblem;
-use crate::replica::job::{LogPage, LoggedVersion, Task};
+use crate::replica::job::{LogPage, LoggedVersion, ReplicaHistory, Task};
 use crate::replica::ledger::{Ledger, Slot};
 use crate::replica::log::{LogPosition, OpenRecord};
 use crate::replica::protocol::ReplicaError;
@@ -355,24 +356,37 @@ impl Replica {
     }
 
     /// The versions that it has listed for a command. Their keys are kept for the restore.
-    pub fn versions(&mut self, logged: Vec<LoggedVersion>) -> Vec<ListedRecord> {
-        let mut versions = Vec::with_capacity(logged.len());
-        for LoggedVersion { listed, key, .. } in logged {
-            if let Some(content) = listed.record.seen.kind.content().filter(|_| listed.available) {
+    pub fn versions<'a>(
+        &mut self,
+        history: &'a ReplicaHistory,
+        index: &Index,
+    ) -> impl Iterator<Item = ListedRecord> + use<'a> {
+        let mut disputed = BTreeSet::new();
+        for LoggedVersion { listed, key } in history.versions() {
+            let ListedRecord { path, record, available } = listed;
+            let is_current = record.fate == Fate::Current;
+            if let Some(content) = record.seen.kind.content().filter(|_| available) {
                 self.log.ledger.note_key(&content, key);
-                self.listed_keys.insert(content, key);
+                // Nearly all files are as the backup has them, and need not be fetched.
+                if !is_current || index.get(&path).is_none_or(|row| row.seen() != record.seen) {
+                    self.listed_keys.insert(content, key);
+                }
             }
+            if is_current && self.comparison.disputed.get(&path).is_some() {
+                disputed.insert(path);
+            }
+        }
+        history.versions().flat_map(move |LoggedVersion { listed, .. }| {
             // What is not applied here can be restored like an earlier version.
-            if listed.record.fate == Fate::Current
-                && self.comparison.disputed.get(&listed.path).is_some()
-            {
+            let is_disputed =
+                listed.record.fate == Fate::Current && disputed.contains(&listed.path);
+            let earlier = is_disputed.then(|| {
                 let mut earlier = listed.clone();
                 earlier.record.fate = Fate::Conflict;
                 earlier.record.until_ms = listed.record.since_ms;
-                versions.push(earlier);
-            }
-            versions.push(listed);
-        }
-        versions
+                earlier
+            });
+            earlier.into_iter().chain([listed])
+        })
     }
 }

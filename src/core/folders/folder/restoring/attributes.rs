@@ -1,66 +1,74 @@
 //! Chooses the attributes that a restore puts back. Only backups have any.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use crate::attributes::{Attributes, Twins, WantedAttributes, parent};
+use crate::attributes::{Attributes, Twins, WantedAttributes, WantedList, parent};
 use crate::folder::FolderView;
 use crate::index::{FolderPath, Seen, is_within};
 use crate::replica::attribute_history::{AttributeHistory, NOW};
+use crate::replica::job::ReplicaHistory;
+use crate::replica::timeline::Timeline;
 use crate::restore::plan::RestorePlan;
 use crate::restore::{FileVersion, RestoreOptions, Select};
 
 /// The attributes that a replica has listed.
 #[derive(Debug)]
 pub(super) struct Listed {
-    pub history: AttributeHistory,
+    pub history: Arc<ReplicaHistory>,
     /// The moment that the time of the restore means, if it has one.
     pub moment: Option<u64>,
 }
 
 impl Listed {
-    /// What to put back once the files of a plan are there, in that order.
+    /// What to put back once the files of a plan are there.
     pub fn choose(
         &self,
         folder: &FolderView,
         scope: &str,
         options: &RestoreOptions,
         plan: &RestorePlan,
-    ) -> Vec<WantedAttributes> {
+    ) -> WantedList {
         let is_copy = options.to.is_some();
+        let ReplicaHistory { attributes: history, timeline, .. } = &*self.history;
         let mut choice = Choice {
-            history: &self.history,
+            history,
+            timeline,
             folder,
+            scope,
             plan,
             is_copy,
-            names: self.history.names_by_inode(),
+            names: history.names_by_inode(),
             twins: Twins::default(),
-            files: Vec::new(),
+            wanted: WantedList::default(),
             others: BTreeMap::new(),
         };
         plan.items
             .iter()
             .for_each(|(path, version)| choice.add_restored(path, version, self.moment));
         // What is on another member keeps that member's attributes, and a member has no pipes.
-        if is_copy || self.history.recorder == Some(*folder.me) {
+        if is_copy || history.recorder == Some(*folder.me) {
             match self.moment {
-                Some(moment) => choice.add_unchanged(scope, moment),
-                None if options.select == Select::Previous => choice.add_deleted_specials(scope),
+                Some(moment) => choice.add_unchanged(moment),
+                None if options.select == Select::Previous => choice.add_deleted_specials(),
                 None => {}
             }
         }
-        choice.finish(scope)
+        choice.finish()
     }
 }
 
 struct Choice<'a> {
     history: &'a AttributeHistory,
+    timeline: &'a Timeline,
     folder: &'a FolderView<'a>,
+    scope: &'a str,
     plan: &'a RestorePlan,
     is_copy: bool,
     /// The paths that each inode has ever had.
     names: BTreeMap<u64, BTreeSet<&'a str>>,
     twins: Twins,
-    files: Vec<WantedAttributes>,
+    wanted: WantedList,
     /// Directories, pipes and device nodes, each with the moment of its attributes.
     others: BTreeMap<&'a str, (u64, Attributes)>,
 }
@@ -87,13 +95,30 @@ impl<'a> Choice<'a> {
             None => self.twins.of(path, &attributes, &version),
         };
         let (path, version) = (path.clone(), Some(version));
-        self.files.push(WantedAttributes { path, attributes, version, twin, is_new });
+        if let Some(file) =
+            self.placed(WantedAttributes { path, attributes, version, twin, is_new })
+        {
+            self.wanted.add_file(&file);
+        }
+    }
+
+    /// The same with the paths of the target directory, if there is one. That directory is the
+    /// user's own, and gets no attributes.
+    fn placed(&self, mut wanted: WantedAttributes) -> Option<WantedAttributes> {
+        if !self.is_copy {
+            return Some(wanted);
+        }
+        let is_in_scope = is_within(&wanted.path, self.scope);
+        for path in [&mut wanted.path].into_iter().chain(&mut wanted.twin) {
+            *path = self.plan.relative(path).into();
+        }
+        (is_in_scope && !wanted.path.is_empty()).then_some(wanted)
     }
 
     /// Adds a path of the plan, and the directories that are made for it.
     fn add_restored(&mut self, path: &'a FolderPath, restored: &FileVersion, at: Option<u64>) {
         let version = Seen { kind: restored.kind.clone(), modified_ns: restored.modified_ns };
-        let Some(moment) = self.history.moment_of(path, &version, at) else { return };
+        let Some(moment) = self.timeline.moment_of(path, &version, at) else { return };
         let (index, is_copy) = (self.folder.index, self.is_copy);
         let exists = |directory: &str| {
             directory.is_empty()
@@ -121,10 +146,11 @@ impl<'a> Choice<'a> {
     }
 
     /// Adds all else that existed at a moment.
-    fn add_unchanged(&mut self, scope: &str, moment: u64) {
-        for (path, version) in self.history.versions_at(moment) {
-            if self.stays(path, version) {
-                self.add_file(&path.into(), version.clone(), moment, false);
+    fn add_unchanged(&mut self, moment: u64) {
+        let scope = self.scope;
+        for (path, version) in self.timeline.versions_at(moment) {
+            if self.stays(&path, &version) {
+                self.add_file(&path.into(), version, moment, false);
             }
         }
         for (path, _) in self.history.last_of_all().filter(|(path, _)| is_within(path, scope)) {
@@ -134,8 +160,8 @@ impl<'a> Choice<'a> {
         }
     }
 
-    fn add_deleted_specials(&mut self, scope: &str) {
-        let all = self.history.last_of_all();
+    fn add_deleted_specials(&mut self) {
+        let (all, scope) = (self.history.last_of_all(), self.scope);
         for (path, last) in all.filter(|(path, last)| last.is_special() && is_within(path, scope)) {
             let has_lost_its_directory =
                 parent(path).is_some_and(|it| self.others.contains_key(it));
@@ -145,22 +171,14 @@ impl<'a> Choice<'a> {
         }
     }
 
-    /// Each directory comes after what is in it.
-    fn finish(self, scope: &str) -> Vec<WantedAttributes> {
-        let Choice { folder, plan, mut files, .. } = self;
-        for (path, (_, attributes)) in self.others.into_iter().rev() {
-            if path.is_empty() || folder.keeps(path, attributes.is_directory()) {
+    fn finish(mut self) -> WantedList {
+        for (path, (_, attributes)) in std::mem::take(&mut self.others).into_iter().rev() {
+            if path.is_empty() || self.folder.keeps(path, attributes.is_directory()) {
                 let (path, version, twin) = (path.into(), None, None);
-                files.push(WantedAttributes { path, attributes, version, twin, is_new: false });
+                let other = WantedAttributes { path, attributes, version, twin, is_new: false };
+                self.wanted.others.extend(self.placed(other));
             }
         }
-        if self.is_copy {
-            // The target directory is the user's own.
-            files.retain(|one| is_within(&one.path, scope) && !plan.relative(&one.path).is_empty());
-            for WantedAttributes { path, twin, .. } in &mut files {
-                [path].into_iter().chain(twin).for_each(|path| *path = plan.relative(path).into());
-            }
-        }
-        files
+        self.wanted
     }
 }

@@ -12,7 +12,7 @@ use kith_pieces::names::check_path;
 use super::attributes::Listed;
 use super::unkept::{keeps_whole, may_concern, not_kept, topmost_unkept};
 use super::{Listing, Surroundings, Work};
-use crate::attributes::WantedAttributes;
+use crate::attributes::WantedList;
 use crate::browsing::search::Search;
 use crate::entry::{Entry, Kind};
 use crate::event::{Answer, Effect, Reader};
@@ -66,7 +66,7 @@ pub(super) enum Step {
         plan: RestorePlan,
         report: RestoreReport,
         /// What is put back once the files are there.
-        attributes: Vec<WantedAttributes>,
+        attributes: WantedList,
     },
     /// The disk is doing that.
     Attributing(RestoreReport),
@@ -131,11 +131,11 @@ impl Job {
                 };
                 let queries = BTreeMap::from([ask(folder.id, &self.path, None, cursor, turn)]);
                 let mut catalog = Catalog::default();
-                // The time of an alert is when the change has reached this disk.
-                if let Some(RestoreOptions { select: Select::At(at_ms), .. }) = self.options
-                    && !around.alerts.began_after(at_ms)
-                {
-                    catalog.snapshot = Some(Snapshot::new(at_ms, turn.unix_ms));
+                if let Some(RestoreOptions { select: Select::At(at_ms), .. }) = self.options {
+                    catalog.at_ms = at_ms;
+                    // The time of an alert is when the change has reached this disk.
+                    catalog.snapshot = (!around.alerts.began_after(at_ms))
+                        .then(|| Snapshot::new(at_ms, turn.unix_ms));
                 }
                 self.step = Step::Gathering { catalog, queries };
                 None
@@ -179,7 +179,7 @@ impl Job {
     pub fn take_page(
         &mut self,
         query: u64,
-        (now_ms, page): (u64, Listing),
+        (now_ms, page): (u64, Listing<impl IntoIterator<Item = ListedRecord>>),
         folder: &FolderView,
         replicas: &mut Replicas,
         turn: &mut Turn,
@@ -209,33 +209,37 @@ impl Job {
             check_path(&listed.path).is_ok()
                 && self.search.as_ref().is_none_or(|search| search.finds(&listed.path))
         });
-        let wanted = Vec::from_iter(valid.filter(|listed| {
-            let ListedRecord { path, record, .. } = listed;
-            match (folder.state_of(path, record.seen.kind == Kind::Directory), &self.options) {
-                (PathState::Ignored, _) => false,
-                (PathState::Kept, _) => true,
-                (PathState::Excluded | PathState::OnDemand, None) => {
-                    if let Source::Member { id, trusted: true, .. } = source
-                        && record.fate == Fate::Current
-                        && record.seen.kind.has_content()
-                    {
-                        catalog.add_elsewhere(id, listed);
+        catalog.begin(source);
+        for listed in valid {
+            let ListedRecord { path, record, .. } = &listed;
+            let is_wanted =
+                match (folder.state_of(path, record.seen.kind == Kind::Directory), &self.options) {
+                    (PathState::Ignored, _) => false,
+                    (PathState::Kept, _) => true,
+                    (PathState::Excluded | PathState::OnDemand, None) => {
+                        if let Source::Member { id, trusted: true, .. } = source
+                            && record.fate == Fate::Current
+                            && record.seen.kind.has_content()
+                        {
+                            catalog.add_elsewhere(id, &listed);
+                        }
+                        true
                     }
-                    true
-                }
-                (PathState::Excluded | PathState::OnDemand, Some(options)) => {
-                    if is_within(path, &self.path)
-                        && may_concern(options, listed, ahead_ms, folder)
-                        && let Some(selection) = folder.selection()
-                        && self.unkept.len() < PATHS_SHOWN
-                    {
-                        self.unkept.insert(topmost_unkept(selection, path).to_owned());
+                    (PathState::Excluded | PathState::OnDemand, Some(options)) => {
+                        if is_within(path, &self.path)
+                            && may_concern(options, &listed, ahead_ms, folder)
+                            && let Some(selection) = folder.selection()
+                            && self.unkept.len() < PATHS_SHOWN
+                        {
+                            self.unkept.insert(topmost_unkept(selection, path).to_owned());
+                        }
+                        false
                     }
-                    false
-                }
+                };
+            if is_wanted {
+                catalog.add(&self.path, source, listed)?;
             }
-        }));
-        catalog.add(&self.path, source, wanted.into_iter())?;
+        }
         if let Some(next) = next {
             let paths = u32::try_from(folder.index.len()).unwrap_or(u32::MAX);
             if peer.is_some() && turn.now.since(begun) > PATIENCE + LISTING_PER_PATH * paths {
@@ -350,7 +354,7 @@ impl Job {
         }
         let listed = self.attributes.take();
         let attributes =
-            listed.map_or(Vec::new(), |all| all.choose(folder, &self.path, options, &plan));
+            listed.map(|all| all.choose(folder, &self.path, options, &plan)).unwrap_or_default();
         if options.dry_run {
             for (path, version) in std::mem::take(&mut plan.items) {
                 let replaces = options.to.is_none()

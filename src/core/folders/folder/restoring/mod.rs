@@ -5,6 +5,7 @@ mod job;
 mod unkept;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use kith_mesh::Time;
@@ -29,7 +30,7 @@ use crate::restore::{FolderRefusal, RestoreOptions, RestoreReport, Select};
 const START_AWAITED: Duration = Duration::from_secs(5);
 
 /// Versions and where the listing goes on, or why they cannot be read.
-pub(super) type Listing = Result<(Vec<ListedRecord>, Option<Cursor>), String>;
+pub(super) type Listing<Records = Vec<ListedRecord>> = Result<(Records, Option<Cursor>), String>;
 
 /// What a job must know to go on.
 pub(super) struct Surroundings<'a> {
@@ -163,7 +164,7 @@ impl Restores {
     pub fn listed(
         &mut self,
         (peer, query): (Option<Holder>, u64),
-        page: (u64, Listing),
+        page: (u64, Listing<impl IntoIterator<Item = ListedRecord>>),
         folder: &FolderView,
         replicas: &mut Replicas,
         turn: &mut Turn,
@@ -205,9 +206,9 @@ impl Restores {
         }
     }
 
-    /// Takes the attributes out of the history that a replica is about to list, if a restore has
-    /// no better ones.
-    pub fn take_attributes(&mut self, query: u64, history: &mut ReplicaHistory, unix_ms: u64) {
+    /// Keeps the history that a replica is about to list for its attributes, if a restore has no
+    /// better ones.
+    pub fn take_attributes(&mut self, query: u64, history: &Arc<ReplicaHistory>, unix_ms: u64) {
         let asks = |job: &&mut Job| matches!(&job.step, Step::Gathering { queries, .. } if queries.contains_key(&query));
         let Some(Job { options: Some(options), attributes, .. }) = self.0.values_mut().find(asks)
         else {
@@ -222,7 +223,7 @@ impl Restores {
         let is_better =
             attributes.as_ref().is_none_or(|known| known.moment.is_none() && moment.is_some());
         if is_better && !history.attributes.is_empty() {
-            *attributes = Some(Listed { history: std::mem::take(&mut history.attributes), moment });
+            *attributes = Some(Listed { history: Arc::clone(history), moment });
         }
     }
 
