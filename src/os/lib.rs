@@ -60,6 +60,7 @@ pub mod clock;
 pub mod inspect;
 pub mod job;
 pub mod limits;
+pub mod memory;
 pub mod net;
 pub mod notifications;
 pub mod places;

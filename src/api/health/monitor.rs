@@ -19,6 +19,7 @@ use kith_health::{
 use kith_mesh::topology;
 use kith_net::cadence::{self, Cadence};
 use kith_os::clock::sleep;
+use kith_os::memory::Trimmer;
 use kith_os::space::Space;
 use kith_text::escape;
 use tokio::sync::mpsc;
@@ -81,7 +82,10 @@ async fn run(context: web::Data<ApiContext>, cadence: Cadence) {
         folders: None,
         visits: BTreeMap::new(),
     };
+    // It shares the wake-ups of this thread, which nothing urgent waits for.
+    let mut trimmer = Trimmer::default();
     loop {
+        trimmer.tick();
         let began = tokio::time::Instant::now();
         view.mark_unchanged();
         let is_busy = context.facts.health.disks.lock().sample(context.facts.started);

@@ -6,6 +6,8 @@ pub(crate) mod fs;
 // Processes, services and the network.
 pub(crate) mod clock;
 pub(crate) mod inspect;
+#[cfg(target_env = "gnu")]
+pub(crate) mod memory;
 pub(crate) mod net;
 pub(crate) mod notifications;
 pub(crate) mod processes;
