@@ -2,6 +2,7 @@
 
 use std::io::{self, Read, Write};
 use std::path::Path;
+use std::thread;
 
 use kith_api::folders::{AskRestore, FolderListing};
 use kith_api::op;
@@ -19,7 +20,7 @@ use crate::cli::client::{Client, Download};
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
 use crate::cli::queries::{self, pretty};
-use crate::cli::table;
+use crate::cli::table::ListingTable;
 use crate::cli::terminal_style::{TerminalStyle, print};
 use crate::cli::time_zone::local_zone;
 
@@ -78,32 +79,47 @@ pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), 
     })
 }
 
-/// Prints all pages.
+/// Prints all pages. A table is printed while the daemon makes the next page.
 fn print_listing(
-    mut listing: FolderListing,
-    page: impl Fn(Option<&String>) -> Result<FolderListing, CliError>,
+    first: FolderListing,
+    page: impl Fn(Option<&String>) -> Result<FolderListing, CliError> + Sync,
     ListArgs { find, show, .. }: &ListArgs,
     style: TerminalStyle,
 ) -> Result<(), CliError> {
-    while listing.next.is_some() && listing.entries.len() < ENTRIES_MAX {
-        let FolderListing { entries, next, unasked, .. } = page(listing.next.as_ref())?;
-        listing.entries.extend(entries);
-        listing.next = next;
-        let new = Vec::from_iter(unasked.into_iter().filter(|one| !listing.unasked.contains(one)));
-        listing.unasked.extend(new);
-    }
+    let mut table = ListingTable::new(local_zone(), style);
+    let mut all = FolderListing { entries: Vec::new(), ..first.clone() };
+    let mut count = 0;
+    thread::scope(|scope| {
+        let mut current = Some(first);
+        while let Some(this) = current.take() {
+            count += this.entries.len();
+            let after = this.next.clone().filter(|_| count < ENTRIES_MAX);
+            let page = &page;
+            let next = after.map(|after| scope.spawn(move || page(Some(&after))));
+            if show.json {
+                all.entries.extend(this.entries);
+            } else {
+                print(&table.add(&this))?;
+            }
+            all.next = this.next;
+            let new =
+                Vec::from_iter(this.unasked.into_iter().filter(|one| !all.unasked.contains(one)));
+            all.unasked.extend(new);
+            current =
+                next.map(|next| next.join().expect("a request does not panic")).transpose()?;
+        }
+        Ok::<_, CliError>(())
+    })?;
     // The output says what is missing.
-    let is_whole = listing.next.is_none() && listing.unasked.is_empty();
+    let is_whole = all.next.is_none() && all.unasked.is_empty();
     let verdict = if is_whole { Ok(()) } else { Err(CliError::silent(Exit::Failed)) };
     if show.json {
-        return print(&pretty(&serde_json::json!(listing))).and(verdict);
+        return print(&pretty(&serde_json::json!(all))).and(verdict);
     }
-    if listing.entries.is_empty()
-        && find.as_ref().is_some_and(|text| text.contains(['*', '?', '/']))
-    {
+    if count == 0 && find.as_ref().is_some_and(|text| text.contains(['*', '?', '/'])) {
         print_note("--find takes a part of a name, not a pattern or a path");
     }
-    print(&table::listing(&listing, &local_zone(), style)).and(verdict)
+    print(&table.finish(&all)).and(verdict)
 }
 
 pub fn cat(

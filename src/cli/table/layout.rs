@@ -151,6 +151,8 @@ impl Cell {
 pub struct Table {
     columns: Vec<Column>,
     rows: Vec<Vec<Cell>>,
+    /// The widest text of each column in the rows that [`Table::take_lines`] has taken.
+    taken: Option<Vec<usize>>,
     style: TerminalStyle,
 }
 
@@ -159,7 +161,7 @@ impl Table {
         let columns = columns
             .iter()
             .map(|column| Column { name: style.word(column.title, column.name), ..*column });
-        Table { columns: columns.collect(), rows: Vec::new(), style }
+        Table { columns: columns.collect(), rows: Vec::new(), taken: None, style }
     }
 
     /// An empty table of names and values, without a header.
@@ -179,17 +181,30 @@ impl Table {
     /// The formatted table.
     pub fn lines(&self) -> String {
         let widths = self.widths();
+        self.lines_with(&widths) + &self.left_out(&widths)
+    }
+
+    /// The rows since the last call, for a table that is too long to wait for. Columns grow if
+    /// later rows need that.
+    pub fn take_lines(&mut self) -> String {
+        let text = self.lines_with(&self.widths());
+        self.taken = Some(self.widest());
+        self.rows.clear();
+        text
+    }
+
+    fn lines_with(&self, widths: &[Option<usize>]) -> String {
         let names = |(at, column): (usize, &Column)| {
             let number = self.rows.iter().filter_map(|row| row.get(at)).any(|entry| entry.right);
             Cell { right: number, ..column.name.into() }
         };
         let header: Vec<Cell> = self.columns.iter().enumerate().map(names).collect();
         let mut text = String::new();
-        if header.iter().any(|name| name.width() > 0) {
-            text += &self.line(&header, &widths, Some("1"));
+        if self.taken.is_none() && header.iter().any(|name| name.width() > 0) {
+            text += &self.line(&header, widths, Some("1"));
         }
-        text.extend(self.rows.iter().map(|row| self.line(row, &widths, None)));
-        text + &self.left_out(&widths)
+        text.extend(self.rows.iter().map(|row| self.line(row, widths, None)));
+        text
     }
 
     /// A row, in as many lines as its last text needs.
@@ -217,14 +232,20 @@ impl Table {
         format!("{}\n{}", line.trim_end(), below.concat())
     }
 
-    /// The width of each column; `None` for those left out.
-    fn widths(&self) -> Vec<Option<usize>> {
+    /// The width of the widest text in each column, with its name.
+    fn widest(&self) -> Vec<usize> {
         let widest = |(at, column): (usize, &Column)| {
             let texts = self.rows.iter().filter_map(|row| row.get(at)).map(Cell::width);
-            let widest = texts.max().unwrap_or(0).max(column.name.width());
-            (widest > 0).then_some(widest)
+            let taken = self.taken.as_ref().map(|taken| taken[at]);
+            texts.chain(taken).fold(column.name.width(), usize::max)
         };
-        let mut widths: Vec<Option<usize>> = self.columns.iter().enumerate().map(widest).collect();
+        self.columns.iter().enumerate().map(widest).collect()
+    }
+
+    /// The width of each column; `None` for those left out.
+    fn widths(&self) -> Vec<Option<usize>> {
+        let mut widths =
+            Vec::from_iter(self.widest().into_iter().map(|width| (width > 0).then_some(width)));
         let Some(most) = self.style.columns else { return widths };
         let all = |widths: &[Option<usize>]| {
             let shown = widths.iter().flatten();
@@ -354,6 +375,18 @@ mod tests {
         row("my old laptop", "alive", "0.32", "");
         row("電腦電腦電腦", "connecting", "12045.00", "nobody listens at 192.0.2.7:8100");
         table
+    }
+
+    #[test]
+    fn a_table_that_is_printed_in_parts_has_one_header_and_its_columns_only_grow() {
+        let style = TerminalStyle { terminal: false, color: false, columns: None };
+        let mut table = Table::new(&[Column::new("A"), Column::new("B")], style);
+        let mut text = String::new();
+        for name in ["one", "longer", "a"] {
+            table.row([name.into(), "x".into()]);
+            text += &table.take_lines();
+        }
+        assert_eq!(text + &table.lines(), "A    B\none  x\nlonger  x\na       x\n");
     }
 
     /// The text that a terminal shows: without escape sequences.

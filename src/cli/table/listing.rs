@@ -18,38 +18,61 @@ const LISTING: [Column; 5] = [
     Column::new("RULE").spare(1),
 ];
 
-pub fn listing(all: &FolderListing, zone: &TimeZone, style: TerminalStyle) -> String {
-    let mut table = Table::new(&LISTING, style);
-    for entry in &all.entries {
-        let inside = entry.relative.strip_prefix(&format!("{}/", all.dir));
-        let slash = if entry.kind == LocalItemKind::Directory { "/" } else { "" };
-        let modified = (entry.modified_ms != 0).then(|| local_time(entry.modified_ms, zone));
-        let sync = match entry.sync {
-            SyncRule::Included => "included",
-            SyncRule::Partly => "partly",
-            SyncRule::OnDemand => "on demand",
-            SyncRule::Excluded => "excluded",
-            SyncRule::Ignored => "ignored",
-        };
-        table.row([
-            (folder_path(inside.unwrap_or(&entry.relative)) + slash).into(),
-            Cell::number(size(entry.bytes)),
-            modified.unwrap_or_default().into(),
-            sentence(&place(entry)).into(),
-            sync.to_owned().into(),
-        ]);
+/// `kith folder ls`, page by page.
+pub struct ListingTable {
+    table: Table,
+    zone: TimeZone,
+    has_rows: bool,
+    /// Whether an excluded directory has files here, which need not be those that members have.
+    is_mixed: bool,
+}
+
+impl ListingTable {
+    pub fn new(zone: TimeZone, style: TerminalStyle) -> ListingTable {
+        ListingTable { table: Table::new(&LISTING, style), zone, has_rows: false, is_mixed: false }
     }
-    let mut text = if all.entries.is_empty() { String::new() } else { table.lines() };
-    // The files in an excluded directory need not be those that members have.
-    let is_mixed = |one: &ListedEntry| one.here == Here::Some && one.sync == SyncRule::Excluded;
-    let is_known = all.unasked.is_empty() && !all.entries.iter().any(is_mixed);
-    let known = if is_known { "" } else { "at least " };
-    let (files, bytes, here) = (quantity(all.files, "file"), size(all.bytes), size(all.here_bytes));
-    text += &format!("{known}{files}, {bytes}; {here} on this device\n");
-    if all.next.is_some() {
-        text += "there are more entries; choose a smaller directory, or use --find\n";
+
+    /// Adds the entries of a page. Returns the lines of the page before it.
+    pub fn add(&mut self, page: &FolderListing) -> String {
+        let lines = if self.has_rows { self.table.take_lines() } else { String::new() };
+        let dir = format!("{}/", page.dir);
+        for entry in &page.entries {
+            self.has_rows = true;
+            self.is_mixed |= entry.here == Here::Some && entry.sync == SyncRule::Excluded;
+            let inside = entry.relative.strip_prefix(&dir);
+            let slash = if entry.kind == LocalItemKind::Directory { "/" } else { "" };
+            let modified =
+                (entry.modified_ms != 0).then(|| local_time(entry.modified_ms, &self.zone));
+            let sync = match entry.sync {
+                SyncRule::Included => "included",
+                SyncRule::Partly => "partly",
+                SyncRule::OnDemand => "on demand",
+                SyncRule::Excluded => "excluded",
+                SyncRule::Ignored => "ignored",
+            };
+            self.table.row([
+                (folder_path(inside.unwrap_or(&entry.relative)) + slash).into(),
+                Cell::number(size(entry.bytes)),
+                modified.unwrap_or_default().into(),
+                sentence(&place(entry)).into(),
+                sync.to_owned().into(),
+            ]);
+        }
+        lines
     }
-    text + &unasked(&all.unasked, "files may be missing")
+
+    /// The remaining lines, and the totals of the whole listing.
+    pub fn finish(self, all: &FolderListing) -> String {
+        let mut text = if self.has_rows { self.table.lines() } else { String::new() };
+        let known = if all.unasked.is_empty() && !self.is_mixed { "" } else { "at least " };
+        let (files, bytes, here) =
+            (quantity(all.files, "file"), size(all.bytes), size(all.here_bytes));
+        text += &format!("{known}{files}, {bytes}; {here} on this device\n");
+        if all.next.is_some() {
+            text += "there are more entries; choose a smaller directory, or use --find\n";
+        }
+        text + &unasked(&all.unasked, "files may be missing")
+    }
 }
 
 fn place(entry: &ListedEntry) -> String {

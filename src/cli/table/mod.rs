@@ -46,7 +46,7 @@ pub use layout::{Cell, Color, Column, Table, fit, fold, painted};
 pub use letters::{
     empty, inbox, letter, letters, plain_inbox, pushed, recipient, relays, sent, turned,
 };
-pub use listing::{freed, listing};
+pub use listing::{ListingTable, freed};
 pub use members::{invitations, members, removal, removal_plan, validity};
 pub use replicas::{hosted_policy, hosted_replicas, inherited, replica_results};
 pub use route::{path, ping};

@@ -240,6 +240,13 @@ impl PackedMap {
         Some((path, value))
     }
 
+    /// Removes the last path, and returns it.
+    pub fn pop_last(&mut self) -> Option<String> {
+        let (key, block) = self.blocks.last_key_value()?;
+        let path = Items { key, block, at: 0 }.last()?.path();
+        self.remove(&path).map(|_| path)
+    }
+
     /// The items whose paths are not less than `first`, in order.
     pub fn iter_from<'a>(&'a self, first: &str) -> impl Iterator<Item = PackedItem<'a>> + use<'a> {
         let around = self.blocks.range::<[u8], _>(up_to(first)).next_back();

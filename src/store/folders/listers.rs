@@ -8,8 +8,8 @@ use kith_folders::FolderId;
 use kith_folders::browsing::listing::{ITEMS_MAX, ListQuery, Lister, ListingPage};
 use parking_lot::Mutex;
 
-/// How many items one pass collects. Each takes about 300 bytes until its page is read.
-const AHEAD_ITEMS: usize = 25_000;
+/// How many items one pass collects. Each takes about 40 bytes and its path.
+const AHEAD_ITEMS: usize = 200_000;
 /// Maximum number of listings that are kept.
 const KEPT_MAX: usize = 4;
 /// How old a page may be.
@@ -37,8 +37,8 @@ impl Listers {
         query: &ListQuery,
         fill: impl FnOnce(&mut Lister) -> io::Result<()>,
     ) -> io::Result<ListingPage> {
-        // Whoever asks for a second page of the largest size probably wants them all.
-        let is_long = query.after.is_some() && usize::from(query.limit) >= ITEMS_MAX;
+        // Whoever asks for a page of the largest size probably wants them all.
+        let is_long = usize::from(query.limit) >= ITEMS_MAX;
         let (made_at, lister) = match self.take(source, query) {
             Some(kept) => kept,
             None => {
@@ -51,7 +51,7 @@ impl Listers {
             }
         };
         let page = lister.finish();
-        if is_long {
+        if is_long && page.more {
             let mut kept = self.0.lock();
             kept.push_front((source, made_at, lister));
             kept.truncate(KEPT_MAX);
@@ -59,10 +59,15 @@ impl Listers {
         Ok(page)
     }
 
+    /// Drops the listings that nobody has read to their end.
+    pub fn expire(&self) {
+        self.0.lock().retain(|(_, made_at, _)| made_at.elapsed() < KEPT_FOR);
+    }
+
     /// Removes the listing of a query, and returns it if it has the page. It never has the first.
     fn take(&self, source: Source, query: &ListQuery) -> Option<(Instant, Lister)> {
+        self.expire();
         let mut kept = self.0.lock();
-        kept.retain(|(_, made_at, _)| made_at.elapsed() < KEPT_FOR);
         let at = kept.iter().position(|(of, _, lister)| *of == source && lister.is_for(query))?;
         let (_, made_at, lister) = kept.remove(at)?;
         Some((made_at, lister.turned_to(query)?))
@@ -72,7 +77,7 @@ impl Listers {
 #[cfg(test)]
 mod tests {
     use kith_base::wire::bounded::Text;
-    use kith_folders::browsing::listing::ListingPosition;
+    use kith_folders::browsing::listing::{ListingPosition, Shape};
 
     use super::*;
 
@@ -87,13 +92,14 @@ mod tests {
             (Source { epoch: 2, ..own }, Some("c"), true),
             (own, Some("c"), false),
             (own, None, true),
-            (own, Some("d"), true),
+            (own, Some("d"), false),
         ] {
             let after = after.map(|path| ListingPosition { rank: 1, path: Text::first_of(path) });
             let query = ListQuery { after, limit: 1_000, ..ListQuery::default() };
             let mut has_passed = false;
-            let fill = |_: &mut Lister| {
+            let fill = |lister: &mut Lister| {
                 has_passed = true;
+                (0..=ITEMS_MAX).for_each(|n| lister.add(&format!("z{n}"), Shape::Link, 0, 0));
                 Ok(())
             };
             listers.page(source, &query, fill).unwrap();

@@ -301,6 +301,8 @@ impl FolderStore {
             site.inspect()?;
             return Err(StopReason::Disk("interrupted changes cannot be finished".to_owned()));
         }
+        // Some scan runs every minute.
+        self.0.shared.listers.expire();
         Scanner::run(&site, number, scope, paced, reads_attributes, &mut send)
     }
 

@@ -12,6 +12,8 @@ use utoipa::ToSchema;
 use super::search::Search;
 use crate::entry::{Content, Kind};
 use crate::index::{above, is_within};
+use crate::packed::PackedMap;
+use crate::replica::{decode, encode};
 
 pub const ITEMS_MAX: usize = 1_000;
 /// A page takes about this many bytes at most, so that it fits into a frame.
@@ -39,11 +41,20 @@ pub struct ListingPosition {
     pub path: Text<PATH_BYTES_MAX>,
 }
 
-/// A [`ListingPosition`] that can be compared.
-type Key = (u64, String, String);
+/// A [`ListingPosition`] as a text in the same order: the rank, the folded path, and the path.
+type Key = String;
+
+const RANK_DIGITS: usize = 16;
 
 fn key(rank: u64, path: &str) -> Key {
-    (rank, folded(path), path.to_owned())
+    format!("{rank:0RANK_DIGITS$x}{}\0{path}", folded(path))
+}
+
+fn position(key: &str) -> ListingPosition {
+    let (rank, paths) = key.split_at(RANK_DIGITS);
+    let (_, path) = paths.split_once('\0').expect("a key has both paths");
+    let rank = u64::from_str_radix(rank, 16).expect("a key begins with its rank");
+    ListingPosition { rank, path: Text::first_of(path) }
 }
 
 /// Which page is wanted.
@@ -192,10 +203,12 @@ pub struct Lister {
     query: ListQuery,
     search: Search,
     after: Option<Key>,
-    /// The first items.
-    items: BTreeMap<Key, Item>,
+    /// The shapes and extents of the first items, by their keys.
+    items: PackedMap,
     /// Maximum number of those.
     capacity: usize,
+    /// The first item for which there is no room.
+    beyond: Option<Key>,
     /// The directory of the last path, and the keys of the items that contain it.
     last: Option<(String, Vec<Key>)>,
     page: ListingPage,
@@ -213,7 +226,8 @@ impl Lister {
             capacity,
             search: Search::new(&query.search),
             after: query.start(),
-            items: BTreeMap::new(),
+            items: PackedMap::default(),
+            beyond: None,
             last: None,
             page: ListingPage::default(),
         }
@@ -254,16 +268,32 @@ impl Lister {
         self.last = Some(last);
     }
 
-    fn insert(&mut self, key: &Key, shape: Shape, extent: Extent) {
-        if let Some(item) = self.items.get_mut(key) {
-            item.extent.add(extent);
-        } else if self.after.as_ref().is_none_or(|after| key > after) {
-            self.items.insert(key.clone(), Item { path: Text::first_of(&key.2), shape, extent });
-            if self.items.len() > self.capacity {
-                self.items.pop_last();
-                self.page.more = true;
-            }
+    fn insert(&mut self, key: &Key, shape: Shape, mut extent: Extent) {
+        let is_outside = self.after.as_ref().is_some_and(|after| key <= after)
+            || self.beyond.as_ref().is_some_and(|beyond| key >= beyond);
+        if is_outside {
+            return;
         }
+        // Only a directory is met again, with each file below it.
+        if shape == Shape::Directory
+            && let Some(known) = self.items.get(key)
+        {
+            extent.add(unpack(known).1);
+        }
+        self.items.insert(key, &encode(&(shape, extent)));
+        if self.items.len() > self.capacity {
+            self.beyond = self.items.pop_last();
+        }
+    }
+
+    /// The items of the present page and the later ones.
+    fn rest(&self) -> impl Iterator<Item = Item> {
+        let after = self.after.as_deref().unwrap_or_default();
+        let items = self.items.iter_from(after).map(|item| (item.path(), item.value));
+        items.skip_while(move |(key, _)| key == after).map(|(key, value)| {
+            let (shape, extent) = unpack(value);
+            Item { path: position(&key).path, shape, extent }
+        })
     }
 
     /// Whether a query is for any page of the same list.
@@ -274,21 +304,24 @@ impl Lister {
     /// Goes on to the page of such a query, unless it is an earlier one or beyond the capacity.
     pub fn turned_to(mut self, query: &ListQuery) -> Option<Lister> {
         let start = query.start().filter(|start| Some(start) >= self.after.as_ref())?;
-        self.items = self.items.split_off(&start);
-        self.items.remove(&start);
         self.after = Some(start);
-        (!self.items.is_empty() || !self.page.more).then_some(self)
+        (self.beyond.is_none() || self.rest().next().is_some()).then_some(self)
     }
 
     pub fn finish(&self) -> ListingPage {
-        let (count, mut bytes) = (self.items.len(), 0);
-        let items = self.items.values().take(self.query.limit()).take_while(|item| {
+        let (mut rest, mut bytes) = (self.rest().peekable(), 0);
+        let mut fits = |item: &Item| {
             bytes += item.path.len() + ITEM_BYTES;
             bytes <= PAGE_BYTES
-        });
-        let items = List::first_of(items.cloned());
-        ListingPage { more: self.page.more || items.len() < count, items, ..self.page }
+        };
+        let items = std::iter::from_fn(|| rest.next_if(&mut fits)).take(self.query.limit());
+        let items = List::first_of(items);
+        ListingPage { more: self.beyond.is_some() || rest.peek().is_some(), items, ..self.page }
     }
+}
+
+fn unpack(value: &[u8]) -> (Shape, Extent) {
+    decode(value).expect("the lister has encoded them")
 }
 
 /// An item, and where it is.
@@ -384,7 +417,7 @@ pub fn merge(
         listing.items.iter().for_each(|one| sum.add(one.item.extent));
         listing.total.widen(sum);
     }
-    listing.next = end.map(|(rank, _, path)| ListingPosition { rank, path: Text::first_of(&path) });
+    listing.next = end.as_deref().map(position);
     listing
 }
 
