@@ -143,6 +143,10 @@ impl Folders {
             FolderAction::Rescan { verify } => {
                 self.count(folder, Command::Rescan { verify }, done, caller, ctx)
             }
+            FolderAction::CatchUp => {
+                self.take_notices(ctx);
+                self.count(folder, Command::CatchUp, done, caller, ctx)
+            }
             FolderAction::Dismiss => self.count(folder, Command::Dismiss, done, caller, ctx),
             FolderAction::Confirm | FolderAction::Revert if paused => {
                 caller.answer(Err(refused(FolderRefusal::NotRunning)))

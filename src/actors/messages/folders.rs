@@ -149,6 +149,8 @@ pub enum FolderAction {
     /// Stop scanning and syncing, also across restarts.
     Pause,
     Resume,
+    /// Read the latest saves. The answer comes after that.
+    CatchUp,
     /// Scan the whole folder. The answer comes after the scan.
     Rescan {
         /// Whether to hash every file, even if its size and times are unchanged.

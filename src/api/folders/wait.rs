@@ -26,6 +26,8 @@ use crate::shapes::HexId;
 const TIMEOUT_MS: u64 = 5 * 60 * 1000;
 /// Maximum timeout of a wait: a week.
 pub const WAIT_TIMEOUT_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1000;
+/// The first pause between two looks at the progress, and the longest.
+const POLL_FIRST: Duration = Duration::from_millis(2);
 const POLL: Duration = Duration::from_millis(50);
 /// How long a node that has just joined may take to appear as a member.
 const JOIN_GRACE: Duration = Duration::from_secs(3);
@@ -59,6 +61,9 @@ pub struct AskFolderWait {
     /// Succeed although files are only on this node, such as unreadable, excluded or private ones.
     #[serde(default)]
     pub allow_only_here: bool,
+    /// Scan only what has changed, in a folder for which the system reports all changes.
+    #[serde(default)]
+    pub quick: bool,
 }
 
 /// Response to `POST folders/wait`.
@@ -112,10 +117,12 @@ async fn wait_for_folders(
         members,
         grace_end: deadline.min(Instant::now() + JOIN_GRACE),
         allows_only_here: body.allow_only_here,
+        is_quick: body.quick,
         stuck_since: None,
         scanned: Vec::new(),
         rows: BTreeMap::new(),
     };
+    let mut pause = POLL_FIRST;
     loop {
         let all = wait.current(&context).await?;
         let folders = wait.select(&all)?;
@@ -126,7 +133,10 @@ async fn wait_for_folders(
         }
         match folders.iter().find(|folder| !wait.scanned.contains(&folder.path)) {
             Some(folder) => wait.scan(&context, folder, deadline).await?,
-            None => sleep(POLL).await,
+            None => {
+                sleep(pause).await;
+                pause = POLL.min(2 * pause);
+            }
         }
         if context.drain.has_begun() {
             return Err(Failure::stopping());
@@ -141,6 +151,7 @@ struct Wait<'a> {
     /// Until then, a missing member is not an error.
     grace_end: Instant,
     allows_only_here: bool,
+    is_quick: bool,
     /// Since when nothing is pending but files that stay only here.
     stuck_since: Option<Instant>,
     /// Paths of the folders that were scanned for this wait.
@@ -263,7 +274,12 @@ impl Wait<'_> {
         folder: &Folder,
         deadline: Instant,
     ) -> Result<(), Failure> {
-        let scan = act(context, "scan", folder.key(), FolderAction::Rescan { verify: false });
+        let action = if self.is_quick {
+            FolderAction::CatchUp
+        } else {
+            FolderAction::Rescan { verify: false }
+        };
+        let scan = act(context, "scan", folder.key(), action);
         match timeout_at(deadline, scan).await {
             Ok(Ok(_)) => self.scanned.push(folder.path.clone()),
             Ok(Err(failure)) => {

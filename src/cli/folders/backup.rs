@@ -187,6 +187,7 @@ fn caught_up(client: &Client, folders: &[Folder]) -> Result<Folders, CliError> {
             timeout_ms: Some(UPLOAD_AWAITED_MS),
             // The table says what a backup lacks.
             allow_only_here: true,
+            quick: true,
         }))
     };
     let backed_up = Vec::from_iter(folders.iter().filter(|one| one.replicas().next().is_some()));

@@ -229,6 +229,7 @@ impl Run<'_> {
             members: vec![id.0.to_string()],
             timeout_ms: Some(WAIT_TIMEOUT_MS_MAX),
             allow_only_here: true,
+            quick: false,
         });
         // The sender stays, so that each turn below has its pause.
         let thread_tell = tell.clone();

@@ -426,7 +426,13 @@ fn fetch_again(client: &Client, folder: &Folder) -> Result<(), CliError> {
     let timeout_ms = Some(WAIT_TIMEOUT_MS_MAX);
     let members = folder.members.iter().filter(|one| is_in_reach(one));
     let members = members.map(|one| one.id.0.to_string()).collect();
-    let wait = AskFolderWait { folder: Some(key), members, timeout_ms, allow_only_here: true };
+    let wait = AskFolderWait {
+        folder: Some(key),
+        members,
+        timeout_ms,
+        allow_only_here: true,
+        quick: false,
+    };
     client.call(&op::wait_for_folders(&wait))?;
     print_note(&format!("{} is back; checking whether anything else needs a restore", folder.name));
     Ok(())

@@ -23,6 +23,7 @@ pub fn wait(client: &Client, args: &WaitArgs) -> Result<(), CliError> {
         members: rejoined(client, &args.members),
         timeout_ms: Some(args.timeout_ms),
         allow_only_here: args.allow_only_here,
+        quick: false,
     };
     if ask.folder.is_none() {
         succession::check_handover(client, &ask.members)?;

@@ -64,6 +64,8 @@ pub enum Command {
         /// Whether to hash every file.
         verify: bool,
     },
+    /// Read the latest saves. Where notices do not tell of them all, scan the whole folder.
+    CatchUp,
     /// Scan the whole folder, then publish the held changes.
     Confirm,
     /// Scan the whole folder, then replace unpublished local changes with the members' files.

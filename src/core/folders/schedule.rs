@@ -176,6 +176,17 @@ impl Schedule {
         self.full_at = now;
     }
 
+    /// Reads what notices have reported, and the mapped files, at once. Returns false if changes
+    /// may have gone unnoticed, so that only a full scan would find them.
+    pub fn catch_up(&mut self, now: Time) -> bool {
+        let is_watched = self.has_read_all && self.polling.is_none() && !self.is_reading_all();
+        if is_watched {
+            self.flush(now);
+            self.mapped_at = now;
+        }
+        is_watched
+    }
+
     /// Scans the whole folder within this time, or as often as the cost of a scan allows.
     pub fn poll_within(&mut self, interval: Duration, now: Time) {
         self.full_at = self.full_at.min(now + interval.max(self.full_took * REST_FACTOR));
@@ -545,6 +556,23 @@ mod tests {
         assert_eq!(schedule.begin(0, Time(0)), Some(Scope::Full { verify: false }));
         schedule.end(0, report, Time(0));
         schedule
+    }
+
+    #[test]
+    fn catching_up_needs_a_full_scan_only_where_changes_can_go_unnoticed() {
+        assert!(!Schedule::new(Time(0)).catch_up(Time(0)));
+        let polling = Some(Polling::HardLinks);
+        assert!(
+            !after_first_scan(ScanReport { polling, ..ScanReport::default() }).catch_up(Time(5))
+        );
+        let mut schedule = after_first_scan(ScanReport::default());
+        assert!(schedule.catch_up(Time(5)));
+        assert_eq!(schedule.begin(1, Time(5)), Some(Scope::Mapped));
+        assert!(matches!(schedule.begin(2, Time(5)), Some(Scope::Paths(_))));
+        assert!(!schedule.has_read(Time(5)));
+        // Notices were lost.
+        schedule.rescan(Time(6));
+        assert!(!schedule.catch_up(Time(7)));
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use super::{CODE, KIB, on_a_list};
+use crate::common::wait_until;
 use crate::common::{Done, program, text};
 use crate::folders::machine::{
     Files, Machine, disk_use, files_in, list, mentions, noise, running, walk,
@@ -79,6 +80,20 @@ fn laptop() -> (Machine, PathBuf) {
     let undo = laptop.at("undo");
     back_up(&laptop, "notes", &undo, &[]);
     (laptop, undo)
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn the_state_of_a_backup_includes_a_save_of_a_moment_ago_also_through_another_name() {
+    let (laptop, undo) = laptop();
+    let saves = ["echo second >notes/thesis.odt", "echo new >other; ln other notes/linked"];
+    for save in saves.into_iter().chain(["echo unnoticed >>other"]) {
+        laptop.sh(save);
+        wait_until("a complete backup", || {
+            laptop.node().tell(&["backup"]).contains("complete as of now")
+        });
+        assert_eq!(restored(&laptop, &undo), laptop.files(), "{save}");
+    }
 }
 
 #[test]

@@ -57,7 +57,7 @@ impl Folder {
                 self.restores.begin_search(job, path, search, turn.now);
             }
             Command::Restore(path, options) => self.begin_job(job, path, Some(options), turn),
-            Command::Rescan { .. } | Command::Confirm | Command::Revert => {
+            Command::Rescan { .. } | Command::CatchUp | Command::Confirm | Command::Revert => {
                 self.replicas.hurry();
                 self.scan_for(job, command, turn)
             }

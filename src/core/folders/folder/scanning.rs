@@ -30,12 +30,13 @@ const PROBE_EVERY: Duration = Duration::from_secs(3);
 /// unverified for this long.
 const RESTORE_TAKES: Duration = Duration::from_secs(30);
 
-/// A command that waits for a full scan.
+/// A command that waits for a scan.
 #[derive(Debug)]
 pub(super) struct AfterScan {
     pub job: u64,
     command: Command,
-    /// The first full scan that began after the command.
+    given_at: Time,
+    /// The first scan that began after the command, and is enough for it.
     scan: Option<u64>,
 }
 
@@ -80,9 +81,14 @@ impl Folder {
         held.filter(|path| !self.view().is_unverified(path)).cloned().collect()
     }
 
-    pub(super) fn scan_for(&mut self, job: u64, command: Command, turn: &mut Turn) {
-        self.schedule.rescan_now(command == Command::Rescan { verify: true }, turn.now);
-        self.after_scan.push(AfterScan { job, command, scan: None });
+    pub(super) fn scan_for(&mut self, job: u64, mut command: Command, turn: &mut Turn) {
+        if command == Command::CatchUp && !self.schedule.catch_up(turn.now) {
+            command = Command::Rescan { verify: false };
+        }
+        if command != Command::CatchUp {
+            self.schedule.rescan_now(command == Command::Rescan { verify: true }, turn.now);
+        }
+        self.after_scan.push(AfterScan { job, command, given_at: turn.now, scan: None });
         self.copies.ask_to_flush();
         self.seek_members(Urgency::Change, turn);
     }
@@ -104,8 +110,11 @@ impl Folder {
             && let Some(scope) = self.schedule.begin(*turn.numbers + 1, turn.now)
         {
             let scan = turn.next_number();
-            if matches!(scope, Scope::Full { .. }) {
-                for after in &mut self.after_scan {
+            for after in &mut self.after_scan {
+                if matches!(
+                    (&scope, &after.command),
+                    (Scope::Full { .. }, _) | (Scope::Mapped, Command::CatchUp)
+                ) {
                     after.scan.get_or_insert(scan);
                 }
             }
@@ -274,7 +283,12 @@ impl Folder {
             !self.schedule.is_surveying() && !self.publisher.departures.are_pending(&self.schedule);
         let is_due = |after: &mut AfterScan| {
             let scanned = after.scan.is_some_and(|scan| !self.schedule.is_running(scan));
-            scanned && (surveyed || matches!(after.command, Command::Rescan { .. }))
+            scanned
+                && match after.command {
+                    Command::Rescan { .. } => true,
+                    Command::CatchUp => self.schedule.has_read(after.given_at),
+                    _ => surveyed,
+                }
         };
         let due: Vec<AfterScan> = self.after_scan.extract_if(.., is_due).collect();
         for AfterScan { job, command, .. } in due {
