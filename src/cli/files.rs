@@ -31,9 +31,9 @@ use super::{daemon, interrupt, table};
 
 /// Maximum width of a path or a line, in columns.
 const LINE_COLUMNS_MAX: usize = 4096;
-/// Maximum number of shares in progress. The daemon hashes 64 shares at once for all clients, and remembers only the
-/// last 64 finished ones.
-const AHEAD: usize = 32;
+/// Maximum number of transfers that a command has begun and not seen end. The daemon takes 64
+/// shares and copies at once for all clients, and remembers only the last 64 finished ones.
+pub(super) const AHEAD: usize = 32;
 
 /// `node share --json`
 #[derive(Serialize)]

@@ -1,17 +1,18 @@
 //! `receive`: downloads the files whose tickets have arrived in messages.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use kith_api::op;
-use kith_api::requests::Came;
+use kith_api::requests::{Begun, Came};
 use kith_api::shapes::{AskReceive, Deliveries, Delivery, HexFile, HexId, HexLetter, Transfer};
 use kith_pieces::deliveries::DeliveryState;
 use kith_pieces::ticket::Ticket;
 use kith_text::program::KITH;
 use kith_text::size;
+use kith_text::typed::folded;
 use serde::Serialize;
 
 use super::args::{Flags, Follow, Progress, ReceiveArgs};
@@ -28,6 +29,8 @@ use super::{daemon, files};
 const UNREACHABLE: Duration = Duration::from_secs(40);
 /// How often a download without progress checks whether its sender is still online, milliseconds.
 const POLL_MS: u64 = 1000;
+/// Maximum size of the downloads that run together.
+const AHEAD_BYTES: u64 = 64 << 20;
 
 /// A file in `receive --list --json`.
 #[derive(Serialize)]
@@ -88,42 +91,26 @@ pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Resul
     let in_json = args.progress == Progress::Json;
     let mut failed = false;
     let senders: BTreeSet<_> = waiting.iter().map(|file| file.with.0).collect();
-    for file in waiting {
-        if let Some(error) = absent_sender(file) {
-            error.in_json(in_json).report();
-            failed = true;
-            continue;
-        }
-        let ask = AskReceive {
-            from: file.with,
-            message: file.message,
-            ticket: file.ticket.clone().unwrap_or_default(),
-            out: out.clone(),
-            force: args.force,
-        };
-        let Err(error) = download(&client, file, &ask, &follow) else { continue };
-        if matches!(error.exit(), Exit::NoDaemon | Exit::Done) {
-            return Err(error);
-        }
-        match current(&client, file)?.filter(|now| now.refused) {
-            Some(now) if now.superseded && in_json => {}
-            Some(now) if now.superseded => {
-                print_note(&format!("skipped an earlier {}: {}", now.name, now.why))
-            }
-            // Only the sender can mend this, so it is an error just once.
-            Some(_) if file.refused && in_json => {}
-            Some(now) if file.refused => print_note(&format!("skipped {}: {}", now.name, now.why)),
-            Some(now) if now.online => {
-                let remedy = format!("ask {} to send it again", table::other_end(file));
-                cannot_receive(file, now.why, &remedy).in_json(in_json).report();
+    let (mut waiting, mut running) = (waiting.into_iter().peekable(), VecDeque::new());
+    loop {
+        while let Some(file) = waiting.next_if(|next| may_begin(next, &running)) {
+            if let Some(error) = absent_sender(file) {
+                error.in_json(in_json).report();
                 failed = true;
+                continue;
             }
-            _ => {
-                let (exit, why, remedy) = error.words();
-                let what = format!("cannot receive {} into {into}", file.name);
-                CliError::new(exit, what, why, &remedy).in_json(in_json).report();
-                failed = true;
-            }
+            let ask = AskReceive {
+                from: file.with,
+                message: file.message,
+                ticket: file.ticket.clone().unwrap_or_default(),
+                out: out.clone(),
+                force: args.force,
+            };
+            running.push_back((file, client.call(&op::receive_file(&ask))));
+        }
+        let Some((file, begun)) = running.pop_front() else { break };
+        if let Err(error) = begun.and_then(|begun| download(&client, file, &begun, &follow)) {
+            failed |= report_failure(&client, file, error, into, in_json)?;
         }
     }
     // Scripts expect to find the messages in `inbox` afterwards.
@@ -134,6 +121,62 @@ pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Resul
         error.in_json(in_json).report();
     }
     if failed { Err(CliError::silent(Exit::Failed)) } else { Ok(()) }
+}
+
+/// Whether a download may begin beside the running ones. Large files gain nothing from that, and
+/// files that could take each other's name keep their order.
+fn may_begin<T>(next: &Delivery, running: &VecDeque<(&Delivery, T)>) -> bool {
+    let bytes = running.iter().fold(next.bytes, |sum, (file, _)| sum.saturating_add(file.bytes));
+    let name = unnumbered(&next.name);
+    running.is_empty()
+        || running.len() < files::AHEAD
+            && bytes <= AHEAD_BYTES
+            && running.iter().all(|(file, _)| unnumbered(&file.name) != name)
+}
+
+/// What the names `Report.txt` and `report (2).txt` have in common.
+fn unnumbered(name: &str) -> String {
+    let name = folded(name);
+    match name.split_once(" (").zip(name.rsplit_once(')')) {
+        Some(((stem, _), (_, ending))) => format!("{stem}{ending}"),
+        None => name,
+    }
+}
+
+/// Says why a file was not received. Returns whether that is a failure of the command.
+fn report_failure(
+    client: &Client,
+    file: &Delivery,
+    error: CliError,
+    into: &str,
+    in_json: bool,
+) -> Result<bool, CliError> {
+    if matches!(error.exit(), Exit::NoDaemon | Exit::Done) {
+        return Err(error);
+    }
+    let skip = |note: String| {
+        if !in_json {
+            print_note(&note);
+        }
+        Ok(false)
+    };
+    let error = match current(client, file)?.filter(|now| now.refused) {
+        Some(now) if now.superseded => {
+            return skip(format!("skipped an earlier {}: {}", now.name, now.why));
+        }
+        // Only the sender can mend this, so it is an error just once.
+        Some(now) if file.refused => return skip(format!("skipped {}: {}", now.name, now.why)),
+        Some(now) if now.online => {
+            let remedy = format!("ask {} to send it again", table::other_end(file));
+            cannot_receive(file, now.why, &remedy)
+        }
+        _ => {
+            let (exit, why, remedy) = error.words();
+            CliError::new(exit, format!("cannot receive {} into {into}", file.name), why, &remedy)
+        }
+    };
+    error.in_json(in_json).report();
+    Ok(true)
 }
 
 /// Marks a sender's recent messages as read if they have nothing but files that are received.
@@ -220,15 +263,14 @@ fn absent_sender(file: &Delivery) -> Option<CliError> {
     (!file.online).then(|| cannot_receive(file, format!("{sender} is offline"), &remedy))
 }
 
-/// Downloads one file. It does not wait for a sender that is away, because that would hold up the other files.
+/// Follows one download. It does not wait for a sender that is away, because that would hold up the other files.
 fn download(
     client: &Client,
     file: &Delivery,
-    ask: &AskReceive,
+    begun: &Begun,
     follow: &Follow,
 ) -> Result<(), CliError> {
     let sender = table::other_end(file);
-    let begun = client.call(&op::receive_file(ask))?;
     let mut served_at = Instant::now();
     let mut patience = |now: &Transfer| {
         if !now.unheld {
@@ -251,7 +293,7 @@ fn download(
     };
     files::until_downloaded(
         client,
-        &begun,
+        begun,
         (file.file_id.0, file.held || file.arriving),
         follow,
         &mut patience,

@@ -1,20 +1,20 @@
-//! `msg`, and `send`, which shares files with their recipients and sends each the tickets in a message.
+//! `msg`, and `send`, which shares files with their recipients and sends each the tickets in messages.
 
 pub(super) mod attachments;
 mod pipe;
 pub(super) mod recipients;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use kith_api::op;
-use kith_api::requests::{AskPush, AskShare};
+use kith_api::requests::{AskPush, AskShare, ShareBegun};
 use kith_api::shapes::{Delivery, HexLetter, Pushed, Transfer};
 use kith_os::shell::expand_wildcards;
 use kith_pieces::deliveries::DeliveryState;
 use kith_pieces::ticket::Ticket;
 use kith_text::program::KITH;
-use kith_text::quantity;
+use kith_text::{first_few, quantity};
 use serde::Serialize;
 
 use super::args::{Flags, Follow, MsgArgs, Progress, PushArgs, SendArgs};
@@ -35,6 +35,9 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(4);
 #[derive(Serialize)]
 struct SendOutput {
     letter: Pushed,
+    /// The further messages, if one cannot hold all files.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    more_letters: Vec<Pushed>,
     files: Vec<ShareOutput>,
     /// The state of each file.
     deliveries: Vec<Delivery>,
@@ -109,10 +112,49 @@ fn begin_waiting() -> Instant {
     Instant::now()
 }
 
-/// The message for one recipient, and its files.
+/// The messages for one recipient, of which there is at least one, and their files.
 struct SentFiles {
-    letter: Pushed,
+    letters: Vec<Pushed>,
     shared: Vec<Transfer>,
+}
+
+/// Files that are shared with one recipient.
+struct Shares {
+    files: Vec<Transfer>,
+    /// The recipient's id, if it is known.
+    to: String,
+    warnings: Vec<String>,
+}
+
+/// Shares several files at a time. The first failure ends it.
+fn share_all(
+    client: &Client,
+    args: &SendArgs,
+    paths: &[String],
+    to: &str,
+) -> Result<Shares, CliError> {
+    let follow = Follow { progress: args.progress, ..Follow::default() };
+    let mut shares = Shares { files: Vec::new(), to: to.to_owned(), warnings: Vec::new() };
+    let (mut paths, mut running) = (paths.iter(), VecDeque::<ShareBegun>::new());
+    loop {
+        for path in paths.by_ref().take(files::AHEAD - running.len()) {
+            let (path, to) = (path.clone(), Some(shares.to.clone()));
+            let begun = client.call(&op::share(&AskShare { path, to, plain: args.plain }))?;
+            // The name is resolved once, so that all files and messages go to the same key.
+            shares.to = begun.recipient.map_or(shares.to, |id| id.0.to_string());
+            running.push_back(begun);
+        }
+        let Some(begun) = running.pop_front() else { return Ok(shares) };
+        let file = files::until_shared(client, &begun, &follow)?;
+        if begun.to_replica && is_public(&file) {
+            let why =
+                format!("{} is public, and an encrypted replica gets no public files", file.name);
+            let remedy = format!("run {KITH} forget FILE, and send it again");
+            return Err(CliError::new(Exit::Failed, "nothing was sent", why, &remedy));
+        }
+        shares.files.push(file);
+        shares.warnings.extend(begun.warning);
+    }
 }
 
 /// Shares the files with one recipient, and sends it their tickets.
@@ -122,75 +164,59 @@ fn offer(
     paths: &[String],
     to: &str,
 ) -> Result<SentFiles, CliError> {
-    let follow = Follow { progress: args.progress, ..Follow::default() };
-    let mut shared = Vec::new();
-    let mut to = to.to_owned();
-    let mut warnings = Vec::new();
-    for path in paths {
-        let begun = client.call(&op::share(&AskShare {
-            path: path.clone(),
-            to: Some(to.clone()),
-            plain: args.plain,
-        }))?;
-        let file = files::until_shared(client, &begun, &follow)?;
-        if begun.to_replica && is_public(&file) {
-            let why =
-                format!("{} is public, and an encrypted replica gets no public files", file.name);
-            let remedy = format!("run {KITH} forget FILE, and send it again");
-            return Err(CliError::new(Exit::Failed, "nothing was sent", why, &remedy));
+    let Shares { files: shared, to, mut warnings } = share_all(client, args, paths, to)?;
+    let (mut letters, mut sent_files) = (Vec::new(), 0);
+    for (text, files) in attachments::compose(args.msg.as_deref(), &shared) {
+        let asked = AskPush { to: to.clone(), text: Some(text), ..AskPush::default() };
+        let mut letter = client.call(&op::push(&asked)).inspect_err(|_| {
+            let unsent = Vec::from_iter(shared[sent_files..].iter().map(|file| file.name.clone()));
+            let unsent = first_few(&unsent);
+            print_note(&format!(
+                "{unsent} stays shared; to stop sharing it, run {KITH} forget FILE"
+            ));
+        })?;
+        letter.warnings.append(&mut warnings);
+        for file in files.iter().filter(|file| is_public(file)) {
+            print_note(&format!(
+                "{} was public already and stays public; to restrict it, run {KITH} forget FILE and send it again",
+                file.name
+            ));
         }
-        shared.push(file);
-        // The name is resolved once, so that all files and the letter go to the same key.
-        to = begun.recipient.map_or(to, |id| id.0.to_string());
-        warnings.extend(begun.warning);
+        for warning in &letter.warnings {
+            print_note(&format!("warning: {warning}"));
+        }
+        if !args.json {
+            print(&table::sent(&letter, files))?;
+        }
+        letters.push(letter);
+        sent_files += files.len();
     }
-    let asked = AskPush {
-        to,
-        text: Some(attachments::compose(args.msg.as_deref(), &shared)),
-        ..AskPush::default()
-    };
-    let mut letter = client.call(&op::push(&asked)).inspect_err(|_| {
-        let shared = shared.iter().map(|file| file.name.as_str()).collect::<Vec<_>>().join(", ");
-        print_note(&format!("{shared} stays shared; to stop sharing it, run {KITH} forget FILE"));
-    })?;
-    letter.warnings.extend(warnings);
-    for file in shared.iter().filter(|file| is_public(file)) {
-        print_note(&format!(
-            "{} was public already and stays public; to restrict it, run {KITH} forget FILE and send it again",
-            file.name
-        ));
-    }
-    for warning in &letter.warnings {
-        print_note(&format!("warning: {warning}"));
-    }
-    if !args.json {
-        print(&table::sent(&letter, &shared))?;
-    }
-    Ok(SentFiles { letter, shared })
+    Ok(SentFiles { letters, shared })
 }
 
 /// Waits until one recipient has the files and prints JSON, if the flags ask for that.
 fn finish(
     client: &Client,
     args: &SendArgs,
-    SentFiles { letter, shared }: SentFiles,
+    SentFiles { mut letters, shared }: SentFiles,
     begun: Instant,
     is_list: bool,
 ) -> Result<(), CliError> {
-    let message = letter.letter.id;
+    let messages = &Vec::from_iter(letters.iter().map(|sent| sent.letter.id));
     let deliveries = match (args.wait, args.json) {
         (true, _) => {
             let until = args.timeout.map(|seconds| begun + Duration::from_secs(seconds.into()));
-            wait(client, message, until, (args.progress, is_list), |file| !file.state.is_over())?
+            wait(client, messages, until, (args.progress, is_list), |file| !file.state.is_over())?
         }
-        (false, true) => states(client, message, 0)?,
-        (false, false) => return tell_of_arrival(client, message, args, begun, is_list),
+        (false, true) => wait(client, messages, None, (Progress::None, is_list), |_| false)?,
+        (false, false) => return tell_of_arrival(client, messages, args, begun, is_list),
     };
     let check = if args.wait { verdict } else { check_none_failed };
     let verdict = check(&deliveries, is_list);
     if args.json {
         let files = shared.into_iter().map(files::shared).collect::<Result<_, _>>()?;
-        print(&json(SendOutput { letter, files, deliveries }, true)?)?;
+        let (letter, more_letters) = (letters.remove(0), letters);
+        print(&json(SendOutput { letter, more_letters, files, deliveries }, true)?)?;
     } else {
         for file in deliveries.iter().filter(|file| file.state == DeliveryState::Received) {
             print(&format!(
@@ -207,13 +233,13 @@ fn finish(
 /// its end.
 fn tell_of_arrival(
     client: &Client,
-    message: HexLetter,
+    messages: &[HexLetter],
     args: &SendArgs,
     begun: Instant,
     is_list: bool,
 ) -> Result<(), CliError> {
     let settle = |from: Instant| {
-        wait(client, message, Some(from + ANSWERED_WITHIN), (Progress::None, is_list), |file| {
+        wait(client, messages, Some(from + ANSWERED_WITHIN), (Progress::None, is_list), |file| {
             file.arriving
         })
     };
@@ -221,7 +247,7 @@ fn tell_of_arrival(
         |file| file.arriving && file.state == DeliveryState::Transferring;
     let mut files = settle(begun)?;
     while TerminalStyle::of_stdout().is_for_people() && files.iter().any(is_moving) {
-        wait(client, message, None, (args.progress, is_list), is_moving)?;
+        wait(client, messages, None, (args.progress, is_list), is_moving)?;
         files = settle(Instant::now())?;
     }
     let Some(name) = files.first().map(table::other_end) else { return verdict(&files, is_list) };
@@ -250,8 +276,22 @@ fn states(client: &Client, message: HexLetter, wait_ms: u64) -> Result<Vec<Deliv
     Ok(client.call(&op::deliveries().with("message", message.0).with("wait_ms", wait_ms))?.sent)
 }
 
-/// Waits until no file of a message is awaited, or until the timeout. Returns the last states.
+/// Waits until no file of the messages is awaited, or until the timeout. Returns the last states.
 fn wait(
+    client: &Client,
+    messages: &[HexLetter],
+    until: Option<Instant>,
+    shown_as: (Progress, bool),
+    is_awaited: fn(&Delivery) -> bool,
+) -> Result<Vec<Delivery>, CliError> {
+    let mut files = Vec::new();
+    for message in messages {
+        files.extend(wait_for_one(client, *message, until, shown_as, is_awaited)?);
+    }
+    Ok(files)
+}
+
+fn wait_for_one(
     client: &Client,
     message: HexLetter,
     until: Option<Instant>,

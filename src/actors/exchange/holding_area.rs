@@ -1,8 +1,10 @@
 //! Makes the transfers and the disk match the plan of the [`HoldingArea`].
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use actix::{Context, Handler};
+use actix::{AsyncContext, Context, Handler};
+use kith_mesh::Time;
 use kith_pieces::FileId;
 use kith_pieces::deliveries::{DeliveryKey, DownloadOrigin, HoldingArea, SentBy};
 use kith_pieces::event::{Event, TransferId};
@@ -17,6 +19,10 @@ use super::Exchange;
 
 /// How often the holding area is tidied without a cause, milliseconds.
 const TIDY_EVERY_MS: u64 = 3_600_000;
+/// A plan looks at every delivery. After one, the next waits this many times as long as it took.
+const PLAN_PAUSE_FACTOR: u32 = 20;
+/// No timer is worth setting for a shorter wait.
+const PLAN_PAUSE_MIN: Duration = Duration::from_millis(5);
 
 #[derive(Default)]
 pub(super) struct Holder {
@@ -29,6 +35,9 @@ pub(super) struct Holder {
     /// No fetch begins meanwhile, because its directory would be removed.
     is_tidying: bool,
     tidied_ms: u64,
+    next_plan: Time,
+    /// Whether a timer waits for that time.
+    is_plan_due: bool,
 }
 
 impl Holder {
@@ -73,7 +82,17 @@ impl Exchange {
     }
 
     pub(super) fn follow_hold_plan(&mut self, ctx: &mut Context<Self>) {
-        if !self.holder.is_recalled {
+        if !self.holder.is_recalled || self.holder.is_plan_due {
+            return;
+        }
+        let begun = self.now();
+        let wait = self.holder.next_plan.since(begun);
+        if wait >= PLAN_PAUSE_MIN {
+            self.holder.is_plan_due = true;
+            ctx.run_later(wait, |exchange, ctx| {
+                exchange.holder.is_plan_due = false;
+                exchange.follow_hold_plan(ctx);
+            });
             return;
         }
         let store = self.place.store.clone();
@@ -83,6 +102,7 @@ impl Exchange {
             plan = area.plan(all, unix_ms(), |key| store.local_copy(&key.file, &key.peer), out);
         });
         self.holder.area = area;
+        self.holder.next_plan = begun + self.now().since(begun) * PLAN_PAUSE_FACTOR;
         let Some(mut plan) = plan else { return };
         for file in Vec::from_iter(self.holder.fetches.keys().copied()) {
             if !plan.fetch.contains_key(&file) {

@@ -7,14 +7,31 @@ use kith_pieces::ticket::Ticket;
 use kith_text::program::KITH;
 use kith_text::size;
 
-/// The text of the message. The web UI shows a button in place of each ticket.
-pub fn compose(msg: Option<&str>, files: &[Transfer]) -> String {
-    let mut lines: Vec<String> = msg.into_iter().map(str::to_owned).collect();
-    for file in files {
-        lines.push(format!("{} ({})", file.name, size(file.bytes)));
-        lines.extend(file.ticket.clone());
+/// The default of `mail.body_bytes_max`.
+const MESSAGE_BYTES_MAX: usize = 64 << 10;
+
+/// The texts of as many messages as the files need, each with its files. The first has the words.
+/// The web UI shows a button in place of each ticket.
+pub fn compose<'a>(msg: Option<&str>, mut files: &'a [Transfer]) -> Vec<(String, &'a [Transfer])> {
+    let mut messages = Vec::new();
+    let mut lines = Vec::from_iter(msg.map(str::to_owned));
+    while !files.is_empty() {
+        let mut bytes = lines.first().map_or(0, |words| words.len() + 1);
+        let mut count = 0;
+        for file in files {
+            let ticket = file.ticket.as_deref().unwrap_or_default();
+            let both = format!("{} ({})\n{ticket}", file.name, size(file.bytes));
+            if count > 0 && bytes + both.len() > MESSAGE_BYTES_MAX {
+                break;
+            }
+            (bytes, count) = (bytes + both.len() + 1, count + 1);
+            lines.push(both);
+        }
+        let (these, rest) = files.split_at(count);
+        messages.push((std::mem::take(&mut lines).join("\n"), these));
+        files = rest;
     }
-    lines.join("\n")
+    messages
 }
 
 /// The text without the tickets of its files. In a new message, each file says how to get it.
@@ -68,6 +85,23 @@ mod tests {
         for before in ["", "look:\n", "a.txt (1 B)\n"] {
             let pasted = format!("{before}{}", ticket());
             assert_eq!(without_tickets(&pasted, true), pasted);
+        }
+    }
+
+    #[test]
+    fn many_files_fill_as_few_messages_as_the_default_limit_allows() {
+        let defaults = include_str!("../../../config/network/default.toml");
+        assert!(defaults.contains(&format!("\nbody_bytes_max = {MESSAGE_BYTES_MAX}\n")));
+        let ticket = Some(ticket().to_string());
+        let file = Transfer { bytes: 12, ticket, ..Transfer::from(&kith_api::samples::shared(1)) };
+        let files = vec![file; 2_000];
+        let messages = compose(Some("hello"), &files);
+        assert_eq!(messages.iter().map(|(_, files)| files.len()).sum::<usize>(), files.len());
+        for (at, (text, files)) in messages.iter().enumerate() {
+            assert!(text.len() <= MESSAGE_BYTES_MAX);
+            assert!(text.len() > MESSAGE_BYTES_MAX - 400 || at + 1 == messages.len());
+            assert_eq!(text.matches("kith1").count(), files.len());
+            assert_eq!(has_only_files(text), at > 0);
         }
     }
 

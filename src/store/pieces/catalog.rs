@@ -136,6 +136,14 @@ impl Row {
         let root = root.with_file_name(&*path_from(&name));
         Place { root, directory: self.directory }
     }
+
+    /// The place of an unfinished copy: `NAME~ID.part`. No list has it, so after a crash only its
+    /// name tells whose it is.
+    pub fn part_of_copy(&self, file: &FileId) -> Place {
+        let root = self.root();
+        let name = tagged(root.file_name().unwrap_or_default().as_encoded_bytes(), file);
+        self.clone().at(&root.with_file_name(&*path_from(&name))).part(file)
+    }
 }
 
 /// A name with the first digits of the file id at its end, short enough for a `.part`.

@@ -18,7 +18,7 @@ use super::layout::Layout;
 use super::place::Place;
 use super::prepare::{DownloadTarget, PrepareError, check_free, clear, make_root};
 use super::read::each_part;
-use super::resume::{holds_some, is_directory, is_whole};
+use super::resume::{is_directory, is_whole};
 use super::zeros::bytes_without_zeros;
 use super::{Item, PieceStore, Rehashed, is_in_holding_area, known};
 use crate::unix_ms;
@@ -85,7 +85,7 @@ impl PieceStore {
         row: Row,
         progress: Progress,
     ) -> Result<Vec<String>, FinishError> {
-        let (target, part) = (row.place(), row.part(file));
+        let (target, part) = (row.place(), row.part_of_copy(file));
         let manifest = &loaded.manifest;
         if !row.directory && is_whole(&target, manifest, progress)? {
             return Ok(Vec::new());
@@ -103,10 +103,7 @@ impl PieceStore {
                 Layout::make(&part, manifest, Open::MakeNew, into).inspect_err(|_| clear(&part))?
             }
             // An earlier run ended while it copied the file.
-            _ if holds_some(&part, manifest, &Bitmap::none(manifest.pieces())) => {
-                Layout::make(&part, manifest, Open::Make, into)?
-            }
-            _ => return Err(PrepareError::PartExists(part.root).into()),
+            _ => Layout::make(&part, manifest, Open::Make, into)?,
         };
         let held = Bitmap::none(row.pieces);
         let (place, item) = ((part.clone(), layout), Item::copy(row));

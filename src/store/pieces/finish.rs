@@ -7,14 +7,16 @@ use std::path::{Path, PathBuf};
 
 use kith_os::access::copy_readers;
 use kith_os::{File, Meta, Open, rename};
+use kith_pieces::FileId;
 use kith_pieces::event::DownloadError;
+use kith_pieces::manifest::Manifest;
 
 use super::Item;
 use super::catalog::FileOrigin;
 use super::download::{CommitError, Download};
 use super::holding_area::{is_in_holding_area, sync_above};
 use super::layout::{Layout, OutsidePart};
-use super::place::{FileIdentity, Place, drop_first_name, split};
+use super::place::{FileIdentity, Place, Stamp, drop_first_name, split};
 use super::prepare::{PrepareError, check_free, is_full};
 use super::share::after_a_tick;
 use crate::database::DbError;
@@ -153,8 +155,7 @@ impl Download {
             self.end();
             return Ok(target.root);
         }
-        let stamps = after_a_tick(Vec::new(), || target.stamps(manifest))
-            .map_err(|(path, source)| FinishError::Disk { path, source })?;
+        let stamps = stamps_of_download(&self.file, &target, manifest)?;
         let mut row = row.clone();
         row.kind = FileOrigin::Downloaded;
         let loaded = self.loaded.with_stamps(stamps);
@@ -278,6 +279,23 @@ impl Download {
         }
         Ok(())
     }
+}
+
+/// The stamps of a download that has just been put in its place. Waiting for the next tick of the
+/// clock would take longer than the download of a small file, and is rarely needed: most downloads
+/// have the dates of their originals, and no program writes in the holding area.
+pub(super) fn stamps_of_download(
+    file: &FileId,
+    place: &Place,
+    manifest: &Manifest,
+) -> Result<Vec<Stamp>, FinishError> {
+    let take =
+        || place.stamps(manifest).map_err(|(path, source)| FinishError::Disk { path, source });
+    let stamps = take()?;
+    if is_in_holding_area(file, &place.root) || stamps.iter().all(Stamp::is_backdated) {
+        return Ok(stamps);
+    }
+    after_a_tick(stamps, take)
 }
 
 /// Removes a directory that contains only directories.

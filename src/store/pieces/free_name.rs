@@ -3,15 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use kith_os::{Meta, path_bytes, path_from};
+use kith_pieces::FileId;
 use kith_pieces::names::numbered;
-use kith_pieces::{Bitmap, FileId};
 
 use super::PieceStore;
 use super::catalog::{FileOrigin, Loaded, Row};
 use super::hash::Progress;
 use super::place::Place;
 use super::prepare::PrepareError;
-use super::resume::{holds_some, is_whole};
+use super::resume::is_whole;
 
 /// Maximum number of names that are tried.
 const NAMES_MAX: u32 = 10_000;
@@ -51,16 +51,9 @@ impl PieceStore {
         let begun = self.item(file).filter(|item| !item.whole()).map(|item| item.row.root());
         let is_free = |path: &PathBuf| {
             let row = Row::new(loaded, path, FileOrigin::Unfinished, false, 0);
-            let part = row.part(file);
-            // An earlier run may have ended while it copied the file.
-            let is_own_copy = || {
-                self.is_whole(file)
-                    && holds_some(&part, &loaded.manifest, &Bitmap::none(row.pieces))
-            };
+            let has_part = || Meta::of_path(row.part(file).root).is_ok();
             Meta::of_path(path).is_err()
-                && (begun.as_ref() == Some(path)
-                    || Meta::of_path(&part.root).is_err()
-                    || is_own_copy())
+                && (begun.as_ref() == Some(path) || !has_part())
                 && self.check_not_taken(file, &row).is_ok()
         };
         candidates(root).find(is_free).ok_or_else(|| PrepareError::Exists(root.to_owned()))

@@ -16,8 +16,7 @@ use kith_pieces::deliveries::LocalCopy;
 use kith_pieces::names::UNFINISHED;
 
 use super::catalog::Loaded;
-use super::finish::FinishError;
-use super::share::after_a_tick;
+use super::finish::{FinishError, stamps_of_download};
 use super::{DownloadTarget, FileOrigin, Item, PieceStore};
 use crate::unix_ms;
 
@@ -111,8 +110,7 @@ impl PieceStore {
             return Ok(());
         };
         let row = item.row.clone().at(root);
-        let stamps = after_a_tick(Vec::new(), || row.place().stamps(&loaded.manifest))
-            .map_err(|(path, source)| FinishError::Disk { path, source })?;
+        let stamps = stamps_of_download(file, &row.place(), &loaded.manifest)?;
         self.0.catalog.put_whole(file, &row, &loaded.with_stamps(stamps), &[])?;
         self.put_item(*file, Item::new(row));
         Ok(())
@@ -149,9 +147,11 @@ impl PieceStore {
         }
         let mut rows = self.rows();
         rows.retain(|row| !keep.contains(&row.file) && is_in_holding_area(&row.file, &row.path));
-        for row in &rows {
-            self.drop_row(&row.file).map_err(io::Error::other)?;
+        let files = Vec::from_iter(rows.iter().map(|row| row.file));
+        if !files.is_empty() {
+            files.iter().for_each(|file| _ = self.take_item(file));
+            self.0.catalog.remove(&files).map_err(io::Error::other)?;
         }
-        result.map(|()| rows.iter().map(|row| row.file).collect())
+        result.map(|()| files)
     }
 }

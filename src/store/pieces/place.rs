@@ -40,22 +40,34 @@ impl Stamp {
         }
     }
 
+    /// Whether the file has an earlier date than its last change, so that a write would show in
+    /// its date at once.
+    pub fn is_backdated(&self) -> bool {
+        nanoseconds(self.changed) - nanoseconds(self.written) > self.step().as_nanos().cast_signed()
+    }
+
+    fn step(&self) -> Duration {
+        if self.changed.1 == 0 { COARSE_STEP } else { CLOCK_STEP }
+    }
+
     /// How long to wait until each later change of the file gets a new timestamp. A change before that could go
     /// unnoticed. `now_ns`: nanoseconds since 1970.
     ///
     /// The clock for files advances in steps of up to 10 ms. Some disks store times in steps of one second (ext3) or
     /// two (FAT).
     pub fn unsettled(&self, now_ns: i128) -> Duration {
-        let last = i128::from(self.changed.0) * 1_000_000_000 + i128::from(self.changed.1);
-        let step = if self.changed.1 == 0 { COARSE_STEP } else { CLOCK_STEP };
-        let since = now_ns - last;
+        let since = now_ns - nanoseconds(self.changed);
         // The time is in the future because the clock was set back after the change. The next change gets another time.
         if since < -COARSE_STEP.as_nanos().cast_signed() {
             return Duration::ZERO;
         }
         let since = u64::try_from(since.max(0)).unwrap_or(u64::MAX);
-        step.saturating_sub(Duration::from_nanos(since))
+        self.step().saturating_sub(Duration::from_nanos(since))
     }
+}
+
+fn nanoseconds((seconds, rest): (i64, i64)) -> i128 {
+    i128::from(seconds) * 1_000_000_000 + i128::from(rest)
 }
 
 /// Distinguishes a file or directory from a later one with the same name. The device number is not included, because it

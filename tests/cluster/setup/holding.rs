@@ -91,6 +91,39 @@ fn a_crash_at_either_end_or_a_damaged_copy_loses_nothing() {
 
 #[test]
 #[ignore = "full: slow"]
+fn hundreds_of_named_files_arrive_once_each_although_the_recipient_crashes() {
+    let laptop = Home::first("laptop");
+    let desk = laptop.add("desk");
+    for number in 0..300 {
+        laptop.write(&format!("photos/{number}.jpg"), &format!("photo {number}"));
+    }
+    laptop.write("later/0.jpg", "another with that name");
+    laptop.paste("node send photos/*.jpg later/0.jpg --to desk --json >sent");
+    let sent: serde_json::Value =
+        serde_json::from_slice(&fs::read(laptop.path("sent")).unwrap()).unwrap();
+    assert_eq!(sent["deliveries"].as_array().unwrap().len(), 301);
+    assert!(!sent["more_letters"].as_array().unwrap().is_empty());
+    laptop.wait_until_held(301);
+
+    let out = desk.path("in");
+    std::thread::scope(|scope| {
+        scope.spawn(|| desk.run(&["receive", "--out", "in"]));
+        wait_until("a first file", || fs::read_dir(&out).map_or(0, Iterator::count) > 0);
+        signal(&desk.pid(), "KILL");
+    });
+    wait_until("its end", || desk.run(&["status"]).code == Some(3));
+    desk.ok(&["up"]);
+    desk.ok(&["receive", "--out", "in"]);
+    wait_until("the receipts", || laptop.ok(&["transfers"]).matches(" received ").count() == 301);
+    assert_eq!(fs::read_dir(&out).unwrap().count(), 301);
+    let read = |name: &str| fs::read_to_string(out.join(name)).unwrap();
+    (0..300)
+        .for_each(|number| assert_eq!(read(&format!("{number}.jpg")), format!("photo {number}")));
+    assert_eq!(read("0 (2).jpg"), "another with that name");
+}
+
+#[test]
+#[ignore = "full: slow"]
 fn past_the_limit_both_sides_say_that_a_file_waits_and_its_loss_is_reported() {
     let laptop = Home::first("laptop");
     let desk = laptop.add("desk");

@@ -17,6 +17,10 @@ use crate::ticket::Ticket;
 const FILES_MAX: usize = 1_024;
 /// Maximum number of fetches at a time. The other download slots are for the user.
 const FETCHES_MAX: usize = 2;
+/// Small files hold a slot only for a moment, and spend it waiting. So up to this many are fetched
+/// at a time, with at most this many bytes together.
+const SMALL_FETCHES_MAX: usize = 32;
+const SMALL_FETCH_BYTES: u64 = 2 << 20;
 /// The pause after a full disk, and between two attempts to save an expired file.
 const RETRY_MS: u64 = 600_000;
 
@@ -119,6 +123,7 @@ impl HoldingArea {
         let mut plan =
             HoldPlan { unwanted: closed.map(|(key, _)| key.file).collect(), ..HoldPlan::default() };
         let mut room = self.bytes_max;
+        let mut fetched_bytes = 0u64;
         let mut changed: BTreeMap<NodeId, Vec<DeliveryKey>> = BTreeMap::new();
         for (key, mut record, copy) in open {
             let sent = inbox.get(&key);
@@ -159,11 +164,12 @@ impl HoldingArea {
             if is_new && takes_room {
                 room = room.saturating_sub(bytes);
             }
-            if hold == Some(HoldingState::Fetching)
-                && plan.fetch.len() < FETCHES_MAX
-                && deliveries.links.contains_key(&key.peer)
-            {
-                plan.fetch.extend(sent.map(|sent| (key.file, sent.ticket.clone())));
+            if hold == Some(HoldingState::Fetching) && deliveries.links.contains_key(&key.peer) {
+                fetched_bytes = fetched_bytes.saturating_add(bytes);
+                let are_small = fetched_bytes <= SMALL_FETCH_BYTES;
+                if plan.fetch.len() < if are_small { SMALL_FETCHES_MAX } else { FETCHES_MAX } {
+                    plan.fetch.extend(sent.map(|sent| (key.file, sent.ticket.clone())));
+                }
             }
             if hold == Some(HoldingState::Held)
                 && is_expired

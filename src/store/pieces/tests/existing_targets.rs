@@ -247,6 +247,27 @@ fn what_is_whole_here_is_copied_to_where_it_is_wanted() {
 }
 
 #[test]
+fn a_copy_that_a_crash_has_cut_off_at_any_point_is_finished_under_its_own_name() {
+    let play = Play::new();
+    play.file("d/a", &noise(1, 2 * MIB));
+    let file = play.share("d").file;
+    for (number, written) in [None, Some(0), Some(100)].into_iter().enumerate() {
+        let part = format!("out{number}/d~{}.part", file.short());
+        fs::create_dir_all(play.path(&part)).unwrap();
+        if let Some(bytes) = written {
+            play.file(&format!("{part}/a"), &noise(1, 2 * MIB)[..bytes]);
+        }
+        let out = play.path(&format!("out{number}"));
+        let target =
+            DownloadTarget { path: out.clone(), directory: true, force: false, rename: true };
+        let copied = play.store.get_here(&file, &target, &always, &mut Vec::new());
+        assert_eq!(copied.unwrap().unwrap().0, out.join("d"));
+        assert_eq!(tree(&out.join("d")), tree(&play.path("d")));
+        assert_eq!(fs::read_dir(&out).unwrap().count(), 1);
+    }
+}
+
+#[test]
 fn a_part_that_was_restored_from_a_backup_is_used() {
     let play = Play::new();
     play.file("x", &noise(1, 4 * MIB));

@@ -99,3 +99,23 @@ fn after_thirty_days_a_whole_file_is_saved_and_a_part_removed() {
     assert_eq!((next.keep.len(), next.expired.len()), (1, 0));
     assert_eq!(plan(&mut ends, LISTED_MS, Partial(20)).0, HoldPlan::default());
 }
+
+#[test]
+fn small_files_are_fetched_many_at_a_time_and_large_ones_leave_slots_for_the_user() {
+    for (bytes, at_a_time) in [(3_000, 32), (500_000, 4), (50_000_000, 2)] {
+        let (mut pair, mut area) = (Pair::linked(), HoldingArea::default());
+        area.bytes_max = u64::MAX;
+        let keys = (0..40).map(|number| DeliveryKey { file: FileId([number; 32]), ..KEY });
+        let offer =
+            |key: DeliveryKey| FileOffer { message: key.message, file: key.file, obstacle: None };
+        let offers = Vec::from_iter(keys.clone().map(offer));
+        pair.recipient.offers((NOW, 0), SENDER, &offers, |_| false, &mut Vec::new());
+        let sent = |key: DeliveryKey| {
+            let ticket = Ticket { file: key.file, bytes, hints: Hints::default() };
+            (key, InboxTicket { ticket, received_ms: 0, is_trusted: true })
+        };
+        area.inbox_read(keys.map(sent).collect());
+        let plan = area.plan(&mut pair.recipient, 0, |_| Nothing, &mut Vec::new()).unwrap();
+        assert_eq!(plan.fetch.len(), at_a_time, "{bytes}");
+    }
+}
