@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::common::{Done, node, text, wait_or_say};
+use crate::common::{Done, node, text, wait_or_say, wait_until};
 use crate::folders::machine::{
     Machine, column, converge, list, mentions, row_of, running, sharing,
 };
@@ -26,6 +26,8 @@ fn until_listed(machine: &Machine, other: &Machine, field: &str, value: &str) {
 
 /// Creates a member list with the first machine as its admin, and has the others enforce it.
 pub fn enable_list(admin: &Machine, others: &[&Machine]) {
+    // The list begins with the devices that the admin knows.
+    wait_until("the links", || others.iter().all(|other| admin.node().linked(&other.id)));
     admin.node().tell(&["members", "enable"]);
     let id = text(&admin.node().json("members")["list"]);
     for other in others {

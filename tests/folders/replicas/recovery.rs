@@ -93,13 +93,14 @@ fn breaking_proxy(target: String, limits: &'static [u64]) -> String {
         for (caller, number) in listener.incoming().zip(0..) {
             let (Ok(caller), Some(limit)) = (caller, limits.get(number)) else { continue };
             let replica = TcpStream::connect(&target).expect("it listens");
-            std::thread::scope(|scope| {
-                scope.spawn(|| io::copy(&mut &caller, &mut &replica));
-                scope.spawn(|| {
-                    // A reset would drop what a slow caller has not read yet.
-                    io::copy(&mut (&replica).take(limit << 10), &mut &caller)
-                        .and(caller.shutdown(Shutdown::Write))
-                });
+            let mut requests = caller.try_clone().expect("a socket");
+            let mut to_replica = replica.try_clone().expect("a socket");
+            // The caller may keep its end open until it has dialed again.
+            std::thread::spawn(move || io::copy(&mut requests, &mut to_replica));
+            // A reset would drop what a slow caller has not read yet.
+            std::thread::spawn(move || {
+                io::copy(&mut replica.take(limit << 10), &mut &caller)
+                    .and(caller.shutdown(Shutdown::Write))
             });
         }
     });
