@@ -124,23 +124,14 @@ pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Resul
 }
 
 /// Whether a download may begin beside the running ones. Large files gain nothing from that, and
-/// files that could take each other's name keep their order.
+/// files with the same name keep their order.
 fn may_begin<T>(next: &Delivery, running: &VecDeque<(&Delivery, T)>) -> bool {
     let bytes = running.iter().fold(next.bytes, |sum, (file, _)| sum.saturating_add(file.bytes));
-    let name = unnumbered(&next.name);
+    let name = folded(&next.name);
     running.is_empty()
         || running.len() < files::AHEAD
             && bytes <= AHEAD_BYTES
-            && running.iter().all(|(file, _)| unnumbered(&file.name) != name)
-}
-
-/// What the names `Report.txt` and `report (2).txt` have in common.
-fn unnumbered(name: &str) -> String {
-    let name = folded(name);
-    match name.split_once(" (").zip(name.rsplit_once(')')) {
-        Some(((stem, _), (_, ending))) => format!("{stem}{ending}"),
-        None => name,
-    }
+            && running.iter().all(|(file, _)| folded(&file.name) != name)
 }
 
 /// Says why a file was not received. Returns whether that is a failure of the command.

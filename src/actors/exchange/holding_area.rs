@@ -20,9 +20,11 @@ use super::Exchange;
 /// How often the holding area is tidied without a cause, milliseconds.
 const TIDY_EVERY_MS: u64 = 3_600_000;
 /// A plan looks at every delivery. After one, the next waits this many times as long as it took.
-const PLAN_PAUSE_FACTOR: u32 = 20;
+const PLAN_PAUSE_FACTOR: u32 = 10;
 /// No timer is worth setting for a shorter wait.
 const PLAN_PAUSE_MIN: Duration = Duration::from_millis(5);
+/// A plan may also have taken long because the process was stopped.
+const PLAN_PAUSE_MAX: Duration = Duration::from_millis(250);
 
 #[derive(Default)]
 pub(super) struct Holder {
@@ -78,6 +80,10 @@ impl Exchange {
             }
             self.holder.fetches.remove(&file);
         }
+        // A command may still ask how its own download has ended.
+        for row in rows.iter().filter(|row| row.phase.is_over()) {
+            self.handle_event(Event::Dismiss { transfer: row.transfer }, ctx);
+        }
         self.follow_hold_plan(ctx);
     }
 
@@ -102,7 +108,8 @@ impl Exchange {
             plan = area.plan(all, unix_ms(), |key| store.local_copy(&key.file, &key.peer), out);
         });
         self.holder.area = area;
-        self.holder.next_plan = begun + self.now().since(begun) * PLAN_PAUSE_FACTOR;
+        let pause = PLAN_PAUSE_MAX.min(self.now().since(begun) * PLAN_PAUSE_FACTOR);
+        self.holder.next_plan = self.now() + pause;
         let Some(mut plan) = plan else { return };
         for file in Vec::from_iter(self.holder.fetches.keys().copied()) {
             if !plan.fetch.contains_key(&file) {

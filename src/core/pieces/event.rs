@@ -254,6 +254,10 @@ pub enum Event {
     },
     /// A person clears the list of ended transfers.
     ClearEnded,
+    /// Nobody will ask about this ended download, so it need not displace others from the list.
+    Dismiss {
+        transfer: TransferId,
+    },
     /// The wall clock, Unix milliseconds. This is reported about every minute, because the clock may be set, and
     /// because [`kith_mesh::Time`] stands still while this machine sleeps.
     WallClock(u64),

@@ -49,14 +49,16 @@ impl PieceStore {
         let mut root = target.resolve(&loaded.manifest.name)?;
         let what = known(*file, &item.row);
         let is_held = is_in_holding_area(file, &item.row.root());
-        let mut is_there = false;
+        let (mut is_there, mut claim) = (false, None);
         if target.rename && !is_same(&root, &item.row.root()) {
             match identical(&root, &loaded, progress)? {
                 Some(present) => {
                     root = present;
                     is_there = true;
                 }
-                None => root = self.free_name(file, &root, &loaded)?,
+                None => {
+                    root = claim.insert(self.claim_free_name(file, &root, &loaded)?).path.clone()
+                }
             }
         }
         if !is_there && !is_same(&root, &item.row.root()) {

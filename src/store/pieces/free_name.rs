@@ -40,8 +40,33 @@ pub(super) fn identical(
     Ok(None)
 }
 
+/// Keeps other copies and downloads from choosing a path, until it is dropped.
+pub(super) struct Claim<'a> {
+    store: &'a PieceStore,
+    pub path: PathBuf,
+}
+
+impl Drop for Claim<'_> {
+    fn drop(&mut self) {
+        self.store.0.copy_targets.lock().remove(&self.path);
+    }
+}
+
 impl PieceStore {
-    /// The first candidate that no file and no other download uses.
+    /// The first free candidate, for a copy.
+    pub(super) fn claim_free_name(
+        &self,
+        file: &FileId,
+        root: &Path,
+        loaded: &Loaded,
+    ) -> Result<Claim<'_>, PrepareError> {
+        let _adding = self.0.adding.lock();
+        let path = self.free_name(file, root, loaded)?;
+        self.0.copy_targets.lock().insert(path.clone());
+        Ok(Claim { store: self, path })
+    }
+
+    /// The first candidate that no file, copy or other download uses.
     pub(super) fn free_name(
         &self,
         file: &FileId,
@@ -52,7 +77,10 @@ impl PieceStore {
         let is_free = |path: &PathBuf| {
             let row = Row::new(loaded, path, FileOrigin::Unfinished, false, 0);
             let has_part = || Meta::of_path(row.part(file).root).is_ok();
-            Meta::of_path(path).is_err()
+            // A copy gives its path up only once its file is there.
+            let is_claimed = self.0.copy_targets.lock().contains(path);
+            !is_claimed
+                && Meta::of_path(path).is_err()
                 && (begun.as_ref() == Some(path) || !has_part())
                 && self.check_not_taken(file, &row).is_ok()
         };

@@ -33,7 +33,7 @@ mod target_conflicts;
 mod walk;
 mod zeros;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
@@ -152,6 +152,8 @@ struct Inner {
     /// Only one thread at a time may add files. The lock is held from the check of the list until the new file is in
     /// the list.
     adding: Mutex<()>,
+    /// The paths that running copies have chosen. Unlike downloads, they are not in the list.
+    copy_targets: Mutex<BTreeSet<PathBuf>>,
     /// A number that grows when the store is halted, and again when it is recalled. So it is odd while the store is
     /// halted. A long operation stops if the number has changed since the operation began.
     epoch: AtomicU64,
@@ -242,6 +244,7 @@ impl PieceStore {
             files: Mutex::default(),
             limits: Mutex::new(limits),
             adding: Mutex::default(),
+            copy_targets: Mutex::default(),
             epoch: AtomicU64::new(0),
         };
         Ok((PieceStore(Arc::new(inner)), aside))

@@ -103,7 +103,10 @@ fn hundreds_of_named_files_arrive_once_each_although_the_recipient_crashes() {
         serde_json::from_slice(&fs::read(laptop.path("sent")).unwrap()).unwrap();
     assert_eq!(sent["deliveries"].as_array().unwrap().len(), 301);
     assert!(!sent["more_letters"].as_array().unwrap().is_empty());
-    laptop.wait_until_held(301);
+    let states = || laptop.json("transfers")["sent"].as_array().unwrap().clone();
+    wait_until("some files to be held", || {
+        states().iter().filter(|file| file["held"] == true).count() > 100
+    });
 
     let out = desk.path("in");
     std::thread::scope(|scope| {
@@ -114,7 +117,7 @@ fn hundreds_of_named_files_arrive_once_each_although_the_recipient_crashes() {
     wait_until("its end", || desk.run(&["status"]).code == Some(3));
     desk.ok(&["up"]);
     desk.ok(&["receive", "--out", "in"]);
-    wait_until("the receipts", || laptop.ok(&["transfers"]).matches(" received ").count() == 301);
+    wait_until("the receipts", || states().iter().all(|file| file["state"] == "received"));
     assert_eq!(fs::read_dir(&out).unwrap().count(), 301);
     let read = |name: &str| fs::read_to_string(out.join(name)).unwrap();
     (0..300)

@@ -19,7 +19,7 @@ const FILES_MAX: usize = 1_024;
 const FETCHES_MAX: usize = 2;
 /// Small files hold a slot only for a moment, and spend it waiting. So up to this many are fetched
 /// at a time, with at most this many bytes together.
-const SMALL_FETCHES_MAX: usize = 32;
+const SMALL_FETCHES_MAX: usize = 6;
 const SMALL_FETCH_BYTES: u64 = 2 << 20;
 /// The pause after a full disk, and between two attempts to save an expired file.
 const RETRY_MS: u64 = 600_000;

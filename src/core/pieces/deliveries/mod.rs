@@ -41,6 +41,9 @@ use super::frame::PieceFrame;
 
 /// Maximum number of offers or receipts in one frame.
 pub const STATEMENTS_MAX: usize = 256;
+/// How many statements a peer may make in quick succession. One that is dropped is repeated only on
+/// the next link, so this covers the dozen that each file of the largest possible `send` causes.
+const STATEMENTS_AT_ONCE: u32 = 200_000;
 /// How long a finished delivery is remembered. Its message may travel for 30 days, and `receive`
 /// then lists it for 30 more.
 pub const KEPT_MS: u64 = 60 * 24 * 3_600_000;
@@ -115,7 +118,7 @@ impl Deliveries {
         let link = LinkedPeer {
             wants: BTreeSet::new(),
             owed: BTreeSet::new(),
-            budget: TokenBucket::new(10_000, 100),
+            budget: TokenBucket::new(STATEMENTS_AT_ONCE, 100),
         };
         self.links.insert(peer, link);
         self.repeat_offers(peer, out);

@@ -208,6 +208,7 @@ impl Exchange {
                 self.downloads.clear_ended();
                 self.changed = true;
             }
+            Event::Dismiss { transfer } => self.downloads.dismiss(transfer),
             Event::WallClock(unix_ms) => self.index.set_clock(now, unix_ms),
             Event::Elsewhere { peer, asked, given } => {
                 self.downloads.asked_elsewhere(now, asked);

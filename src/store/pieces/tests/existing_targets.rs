@@ -268,6 +268,21 @@ fn a_copy_that_a_crash_has_cut_off_at_any_point_is_finished_under_its_own_name()
 }
 
 #[test]
+fn a_file_that_is_copied_while_its_namesake_is_gets_a_number() {
+    let play = Play::new();
+    let [first, second] = [1, 2].map(|seed| {
+        play.file(&format!("{seed}/x"), &noise(seed, 1_000));
+        play.share(&format!("{seed}/x")).file
+    });
+    let path = play.path("out");
+    let target = DownloadTarget { path, directory: true, force: false, rename: true };
+    let meanwhile = |_, _| play.store.get_here(&second, &target, &always, &mut Vec::new()).is_ok();
+    play.store.get_here(&first, &target, &meanwhile, &mut Vec::new()).unwrap();
+    assert_eq!(fs::read(play.path("out/x")).unwrap(), noise(1, 1_000));
+    assert_eq!(fs::read(play.path("out/x (2)")).unwrap(), noise(2, 1_000));
+}
+
+#[test]
 fn a_part_that_was_restored_from_a_backup_is_used() {
     let play = Play::new();
     play.file("x", &noise(1, 4 * MIB));

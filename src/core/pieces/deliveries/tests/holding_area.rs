@@ -101,8 +101,8 @@ fn after_thirty_days_a_whole_file_is_saved_and_a_part_removed() {
 }
 
 #[test]
-fn small_files_are_fetched_many_at_a_time_and_large_ones_leave_slots_for_the_user() {
-    for (bytes, at_a_time) in [(3_000, 32), (500_000, 4), (50_000_000, 2)] {
+fn more_small_files_than_large_ones_are_fetched_at_a_time() {
+    for (bytes, at_a_time) in [(3_000, 6), (500_000, 4), (50_000_000, 2)] {
         let (mut pair, mut area) = (Pair::linked(), HoldingArea::default());
         area.bytes_max = u64::MAX;
         let keys = (0..40).map(|number| DeliveryKey { file: FileId([number; 32]), ..KEY });

@@ -491,6 +491,11 @@ impl Downloads {
         self.ended.clear();
     }
 
+    /// Removes one of them.
+    pub fn dismiss(&mut self, transfer: TransferId) {
+        self.ended.retain(|row| row.transfer != transfer);
+    }
+
     #[cfg(test)]
     pub(super) fn check(&self) {
         self.links.check();
