@@ -62,8 +62,7 @@ def main() -> int:
         print(f"{description} The run took {(time.monotonic() - begun) / 60:.0f} minutes.")
         print(Report(options.cases, results).markdown(), end="")
         if options.json:
-            with options.json:
-                json.dump({"description": description, **asdict(results)}, options.json, indent=1)
+            options.json.write_text(json.dumps({"description": description, **asdict(results)}, indent=1))
     return 1 if results.has_failed() else 0
 
 

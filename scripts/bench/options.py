@@ -40,6 +40,13 @@ def directory(text: str) -> Path:
     return Path(text).resolve()
 
 
+def new_file(text: str) -> Path:
+    """A wrong path should not be noticed only after the run."""
+    if os.path.isdir(text):
+        raise argparse.ArgumentTypeError(f"'{text}' is a directory")
+    return directory(os.path.dirname(text) or ".") / os.path.basename(text)
+
+
 def describe(cases: list[Case]) -> str:
     lines = []
     for case in cases:
@@ -65,8 +72,8 @@ def parse() -> argparse.Namespace:
     add("--scale", type=positive_number, default=1.0, metavar="X", help="multiply all sizes and pauses, as by 0.01")
     add("--seed", type=int, default=1, metavar="N", help="the seed of all inputs (1)")
     add("--limit", type=positive_integer, default=300, metavar="SECONDS", help="the longest wait for anything (300)")
-    add("--dir", type=directory, default=tempfile.gettempdir(), help="where the files are; it needs 30 GiB")
-    add("--json", type=argparse.FileType("w"), metavar="FILE", help="also write every sample to this file")
+    add("--dir", type=directory, default=tempfile.gettempdir(), help="where the files are; it needs 20 GiB")
+    add("--json", type=new_file, metavar="FILE", help="also write every sample to this file")
     options = parser.parse_args()
 
     known = GROUPS | {case.name: [case] for case in GROUPS["all"]}

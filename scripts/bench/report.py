@@ -1,12 +1,11 @@
 """Prints results as Markdown tables, in the form of docs/reference/benchmarks.md."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from statistics import median
 
 from .inputs import MIB
-from .lab.meter import Cost
 from .results import API, BASELINE, FLOOR, KITH, LOW_POWER, RATE, SECONDS, Results, Sample
 from .trial import GROWTH, Case
 
@@ -14,7 +13,8 @@ GROWTH_MAX = 15
 # Below these, a figure is mostly noise, and its growth or its ratio to a peer says nothing.
 NOTICEABLE_S = 0.1
 NOTICEABLE_MIB = 1
-GAPS = 15
+RANKED = 15
+NO_PEERS = (KITH, API, BASELINE, FLOOR, LOW_POWER)
 
 Line = list[str]
 
@@ -40,22 +40,26 @@ class Rounds:
     def value(self) -> float:
         return median(sample.value for sample in self.samples)
 
-    def cost(self, part: Callable[[Cost], float]) -> float | None:
-        values = [part(sample.cost) for sample in self.samples if sample.cost]
+    def cost(self, name: str, divisor: int = 1) -> float | None:
+        """The median of a field of Cost."""
+        values = [getattr(sample.cost, name) / divisor for sample in self.samples if sample.cost]
         return median(values) if values else None
+
+    def mib(self, name: str) -> float | None:
+        return self.cost(f"{name}_bytes", MIB)
 
     @property
     def cpu_s(self) -> float | None:
-        return self.cost(lambda cost: cost.cpu_s)
-
-    @property
-    def written_mib(self) -> float | None:
-        return self.cost(lambda cost: cost.written_bytes / MIB)
+        return self.cost("cpu_s")
 
     @property
     def later_mib(self) -> float | None:
         values = [sample.daemon_later_bytes / MIB for sample in self.samples if sample.daemon_later_bytes]
         return median(values) if values else None
+
+    @property
+    def is_noticeable(self) -> bool:
+        return self.unit != SECONDS or max(self.value, self.cpu_s or 0) >= NOTICEABLE_S
 
     def describe(self, ours: "Rounds | None" = None) -> str:
         """The median, its range and the processor time, and then our median as a multiple of it."""
@@ -82,22 +86,30 @@ def table(title: str, header: Line, lines: list[Line]) -> str:
     return f"\n## {title}\n\n{''.join(rows)}"
 
 
+def numbers(*values: float | None) -> str:
+    return "; ".join(number(value) for value in values if value is not None)
+
+
+def factor(before: float | None, after: float | None, noticeable: float) -> str:
+    """A growth factor, which is bold if it is too large."""
+    if not before or after is None:
+        return "–"
+    is_excessive = after / before > GROWTH_MAX and after >= noticeable
+    return f"**{after / before:.1f}**" if is_excessive else f"{after / before:.1f}"
+
+
 def growth(small: Rounds, large: Rounds) -> str:
-    """The factors for the figure, the processor time and the bytes written. Those that are too large are bold."""
-    # A rate is the size divided by the time.
-    figures = (1 / small.value, GROWTH / large.value) if large.unit == RATE else (small.value, large.value)
-    factors = []
-    for before, after, noticeable in [
-        (*figures, {SECONDS: NOTICEABLE_S, RATE: 0}.get(large.unit, NOTICEABLE_MIB)),
-        (small.cpu_s, large.cpu_s, NOTICEABLE_S),
-        (small.written_mib, large.written_mib, NOTICEABLE_MIB),
-    ]:
-        if before and after is not None:
-            is_excessive = after / before > GROWTH_MAX and after >= noticeable
-            factors.append(f"**{after / before:.1f}**" if is_excessive else f"{after / before:.1f}")
-        elif after is not None:
-            factors.append("–")
-    return "; ".join(factors)
+    """The factors for the result, the processor time and the bytes written."""
+    if large.unit == RATE:
+        # The time is the size divided by the rate.
+        result = factor(1 / small.value, GROWTH / large.value, 0)
+    else:
+        result = factor(small.value, large.value, NOTICEABLE_S if large.unit == SECONDS else NOTICEABLE_MIB)
+    if large.cpu_s is None:
+        return result
+    cpu = factor(small.cpu_s, large.cpu_s, NOTICEABLE_S)
+    written = factor(small.mib("written"), large.mib("written"), NOTICEABLE_MIB)
+    return f"{result}; {cpu}; {written}"
 
 
 class Report:
@@ -107,7 +119,7 @@ class Report:
         samples: dict[Row, dict[str, list[Sample]]] = defaultdict(lambda: defaultdict(list))
         for sample in results.samples:
             samples[Row(sample.subject.case, sample.step, sample.subject.size)][sample.subject.system].append(sample)
-        self.rows = {row: {name: Rounds(of) for name, of in systems.items()} for row, systems in samples.items()}
+        self.rows = {row: {name: Rounds(systems[name]) for name in systems} for row, systems in samples.items()}
 
     def markdown(self) -> str:
         summary = ["measure", "kith", "beside it"]
@@ -163,17 +175,15 @@ class Report:
 
     def figures(self, row: Row, system: str) -> Line:
         ours = self.rows[row][system]
-        moved = [ours.written_mib, ours.cost(lambda of: of.disk_bytes / MIB), ours.cost(lambda of: of.sent_bytes / MIB)]
-        memory = [ours.cost(lambda of: of.daemon_before_bytes / MIB), ours.cost(lambda of: of.daemon_peak_bytes / MIB)]
         return [
             row.step,
             self.size(row.case, row.size),
             "command" if system == KITH else system,
             f"{number(ours.value)} {ours.unit}",
             number(ours.cpu_s),
-            "; ".join(number(mib) for mib in moved if mib is not None),
-            "; ".join(number(mib) for mib in [*memory, ours.later_mib] if mib is not None),
-            number(ours.cost(lambda of: of.command_peak_bytes / MIB) or None),
+            numbers(ours.mib("written"), ours.mib("disk"), ours.mib("sent")),
+            numbers(ours.mib("daemon_before"), ours.mib("daemon_peak"), ours.later_mib),
+            number(ours.mib("command_peak") or None),
             self.growth(row, system),
         ]
 
@@ -182,17 +192,17 @@ class Report:
         found: list[tuple[float, Line]] = []
         for row, systems in self.rows.items():
             ours = systems.get(KITH)
-            if not ours or (ours.unit == SECONDS and max(ours.value, ours.cpu_s or 0) < NOTICEABLE_S):
-                continue
-            behind = []
-            for name, peer in systems.items():
-                if name not in (KITH, API, BASELINE, FLOOR, LOW_POWER) and peer.value:
-                    result = peer.value / ours.value if ours.unit == RATE else ours.value / peer.value
-                    cpu = ours.cpu_s / peer.cpu_s if ours.cpu_s and peer.cpu_s else 0
-                    line = [self.title(row, KITH), name, f"{result:.2f}×", f"{cpu:.2f}×" if cpu else ""]
-                    behind.append((max(result, cpu), line))
-            found += sorted(behind)[-1:]
-        return [line for factor, line in sorted(found, reverse=True)[:GAPS] if factor > 1]
+            if ours and ours.is_noticeable:
+                peers = [name for name, peer in systems.items() if name not in NO_PEERS and peer.value]
+                found += sorted(self.gap(row, ours, peer) for peer in peers)[-1:]
+        return [line for gap, line in sorted(found, reverse=True)[:RANKED] if gap > 1]
+
+    def gap(self, row: Row, ours: Rounds, name: str) -> tuple[float, Line]:
+        """Both ratios are above 1 if kith is worse. The larger one is the rank."""
+        peer = self.rows[row][name]
+        result = peer.value / ours.value if ours.unit == RATE else ours.value / peer.value
+        cpu = ours.cpu_s / peer.cpu_s if ours.cpu_s and peer.cpu_s else 0
+        return max(result, cpu), [self.title(row, KITH), name, f"{result:.2f}×", f"{cpu:.2f}×" if cpu else ""]
 
     def costliest(self) -> list[Line]:
         """Most features have no peer, so they are ranked by what they cost."""
@@ -202,7 +212,7 @@ class Report:
             for name, rounds in systems.items()
             if row.size and name in (KITH, API) and rounds.cpu_s
         ]
-        return [line for _, line in sorted(found, reverse=True)[:GAPS]]
+        return [line for _, line in sorted(found, reverse=True)[:RANKED]]
 
     def failed(self) -> Iterator[Line]:
         for failure in self.failures:

@@ -134,7 +134,7 @@ PEERS = ("restic", "borg")
 CASES = [
     Case("backup", to_device, 10_000, "files", in_memory=True),
     Case("preview", preview, 50_000, "files", systems=(KITH,), in_memory=True),
-    Case("disk-tree", disk_tree, 2500, "files", systems=(KITH, API, *PEERS, FLOOR)),
-    Case("disk-photos", disk_photos, 200, "MiB", systems=(KITH, *PEERS, FLOOR)),
+    Case("disk-tree", disk_tree, 2000, "files", systems=(KITH, API, *PEERS, FLOOR)),
+    Case("disk-photos", disk_photos, 100, "MiB", systems=(KITH, *PEERS, FLOOR)),
     Case("disk-dump", disk_dump, 20, "MiB", systems=(KITH, *PEERS)),
 ]

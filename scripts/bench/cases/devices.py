@@ -30,7 +30,7 @@ def members(trial: Trial) -> None:
     for overview in ("status", "devices", "members", "graph"):
         with trial.step(overview):
             listing = admin.overview(overview)
-        # The status of a large network only counts the devices.
+        # The status need not name the devices that are well.
         expected = ["admin"] if overview == "status" else names[1:]
         require(all(name in listing for name in expected), f"`{overview}` lacks a device")
 

@@ -14,7 +14,9 @@ from . import usage
 from .failure import Failure, require
 from .network import Host
 
-MEMORY_SAMPLE_S = 0.01
+# Most commands end within 20 ms, so the pauses between the samples of their memory begin short, and then grow.
+FIRST_SAMPLE_S = 0.001
+SAMPLE_MAX_S = 0.01
 # How much of a program's output an error message quotes.
 QUOTED_CHARACTERS = 1500
 
@@ -91,12 +93,14 @@ class Machine:
         Samples the command's memory meanwhile, because the peak that wait4 reports includes that of its parent.
         """
         deadline = time.monotonic() + self.limit_s
+        pause_s = FIRST_SAMPLE_S
         # Popen.wait with a timeout polls, which would add up to 50 ms to a time.
         with open(os.pidfd_open(command.pid), "rb") as ending:
             while time.monotonic() < deadline:
                 self.command_peak_bytes = max(self.command_peak_bytes, usage.peak_bytes(command.pid))
-                if select.select([ending], [], [], MEMORY_SAMPLE_S)[0]:
+                if select.select([ending], [], [], pause_s)[0]:
                     return command.wait()
+                pause_s = min(pause_s * 1.2, SAMPLE_MAX_S)
         self.children.append(command)
         return None
 
