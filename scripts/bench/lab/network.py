@@ -21,11 +21,15 @@ OWN_NAMESPACE = "/proc/thread-self/ns/net"
 INTERFACE = "eth0"
 TOOL_LIMIT_S = 30
 
-# Random source ports defeat hole punching, so devices behind two such routers need a relay.
-FIREWALL = f"""table ip home {{
-  chain outbound {{ type nat hook postrouting priority 100; oifname "{INTERFACE}" masquerade fully-random; }}
-  chain inbound {{ type filter hook input priority 0; iifname "{INTERFACE}" ct state {{ new, invalid }} drop; }}
-}}"""
+
+def firewall(keeps_ports: bool) -> str:
+    """Random source ports defeat hole punching, so devices behind two such routers need a relay."""
+    translation = "masquerade" if keeps_ports else "masquerade fully-random"
+    return f"""table ip home {{
+      chain forwards {{ type nat hook prerouting priority -100; }}
+      chain outbound {{ type nat hook postrouting priority 100; oifname "{INTERFACE}" {translation}; }}
+      chain inbound {{ type filter hook input priority 0; iifname "{INTERFACE}" ct state {{ new, invalid }} drop; }}
+    }}"""
 
 
 @dataclass(frozen=True)
@@ -79,11 +83,11 @@ class Host:
         namespace = f"/proc/{os.getpid()}/fd/{other.namespace}"
         self.configure(f"ip link add {interface} type veth peer name {INTERFACE} netns {namespace}")
 
-    def add_tunnel(self) -> int:
-        """Creates the main interface, and returns the descriptor through which its packets pass."""
+    def add_tunnel(self, interface: str = INTERFACE) -> int:
+        """Creates an interface, and returns the descriptor through which its packets pass."""
         with self.entered():
             tunnel = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
-            fcntl.ioctl(tunnel, TUNSETIFF, struct.pack("16sH22x", INTERFACE.encode(), IFF_TUN | IFF_NO_PI))
+            fcntl.ioctl(tunnel, TUNSETIFF, struct.pack("16sH22x", interface.encode(), IFF_TUN | IFF_NO_PI))
         return tunnel
 
     def bring_up(self, address: str) -> None:
@@ -92,6 +96,10 @@ class Host:
         self.configure(f"ip link set {INTERFACE} addrgenmode none")
         self.configure(f"ip address add {address}/24 dev {INTERFACE}")
         self.configure(f"ip link set {INTERFACE} up")
+
+    def forward_packets(self) -> None:
+        with self.entered():
+            Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
 
     def socket(self) -> socket.socket:
         with self.entered():
@@ -112,6 +120,9 @@ class Host:
     def sent_bytes(self) -> int:
         """What has left the main interface, with packet headers."""
         return sum(int(row[9]) for row in self.read_table("dev") if row[0] == f"{INTERFACE}:")
+
+    def received_bytes(self) -> int:
+        return sum(int(row[1]) for row in self.read_table("dev") if row[0] == f"{INTERFACE}:")
 
 
 class Network:
@@ -141,12 +152,16 @@ class Network:
 
     def connect_slowly(self, hosts: list[Host], line: Line) -> None:
         tunnels = [host.add_tunnel() for host in hosts]
-        for host, tunnel in zip(hosts, tunnels, strict=True):
-            self.cleanup.callback(os.close, tunnel)
+        for host in hosts:
             host.configure(f"ip link set {INTERFACE} txqueuelen 10000")
             host.configure(f"tc qdisc add dev {INTERFACE} root tbf rate {line.mbit}mbit burst 64k latency 60ms")
+        self.join_tunnels(tunnels, line.round_trip_ms)
+
+    def join_tunnels(self, tunnels: list[int], round_trip_ms: int) -> None:
+        for tunnel in tunnels:
+            self.cleanup.callback(os.close, tunnel)
         # It runs on no host, so its processor time is not counted.
-        words = [sys.executable, Path(__file__).with_name("delay.py"), line.round_trip_ms / 2000, *tunnels]
+        words = [sys.executable, Path(__file__).with_name("delay.py"), round_trip_ms / 2000, *tunnels]
         delay = self.cleanup.enter_context(subprocess.Popen(list(map(str, words)), pass_fds=tunnels))
         self.cleanup.callback(delay.kill)
 
@@ -161,15 +176,35 @@ class Network:
             host.bring_up(f"{subnet}.{number}")
         return hosts
 
+    def far_from(self, internet: Host, number: int, round_trip_ms: int) -> Host:
+        """A new host with a public address, and a line of its own to a host that forwards packets."""
+        host = self.host()
+        self.join_tunnels([host.add_tunnel(), internet.add_tunnel(f"line{number}")], round_trip_ms)
+        host.bring_up(f"198.51.100.{number}")
+        host.configure(f"ip route add default dev {INTERFACE}")
+        internet.configure(f"ip link set line{number} up")
+        internet.configure(f"ip route add {host.address} dev line{number}")
+        return host
+
     def behind(self, router: Host, subnet: str) -> Host:
         """Makes a host a home router with NAT, and returns a new host behind it."""
         host = self.host()
-        router.add_cable("home", host)
-        router.configure(f"ip address add {subnet}.1/24 dev home")
-        router.configure("ip link set home up")
-        router.configure(f"nft {shlex.quote(FIREWALL)}")
-        with router.entered():
-            Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
-        host.bring_up(f"{subnet}.2")
-        host.configure(f"ip route add default via {subnet}.1")
+        make_router(router, subnet, keeps_ports=False)
+        plug_in(host, router, f"{subnet}.2")
         return host
+
+
+def make_router(router: Host, subnet: str, keeps_ports: bool) -> None:
+    """Gives a host a switch for a home, and NAT."""
+    router.configure("ip link add name home up type bridge")
+    router.configure(f"ip address add {subnet}.1/24 dev home")
+    router.configure(f"nft {shlex.quote(firewall(keeps_ports))}")
+    router.forward_packets()
+
+
+def plug_in(host: Host, router: Host, address: str) -> None:
+    subnet, _, number = address.rpartition(".")
+    router.add_cable(f"port{number}", host)
+    router.configure(f"ip link set port{number} master home up")
+    host.bring_up(address)
+    host.configure(f"ip route add default via {subnet}.1")
