@@ -1,7 +1,7 @@
 //! The least that a first sync must do: read, hash, encrypt, send, decrypt, hash, write and sync.
 //!
 //! It has no index, no temporary names and no key exchange, and trusts its peer. Only
-//! `scripts/bench.sh folders --what lan` runs it, in a network of its own.
+//! `scripts/bench.sh lan-file lan-tree` runs it, in a network of its own.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, Read, Write};

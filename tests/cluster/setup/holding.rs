@@ -112,7 +112,7 @@ fn hundreds_of_named_files_arrive_once_each_although_the_recipient_crashes() {
     std::thread::scope(|scope| {
         scope.spawn(|| desk.run(&["receive", "--out", "in"]));
         wait_until("a first file", || fs::read_dir(&out).map_or(0, Iterator::count) > 0);
-        signal(&desk.pid(), "KILL");
+        signal(desk.pid(), "KILL");
     });
     wait_until("its end", || desk.run(&["status"]).code == Some(3));
     desk.ok(&["up"]);
