@@ -27,7 +27,8 @@ fn until_listed(machine: &Machine, other: &Machine, field: &str, value: &str) {
 /// Creates a member list with the first machine as its admin, and has the others enforce it.
 pub fn enable_list(admin: &Machine, others: &[&Machine]) {
     // The list begins with the devices that the admin knows.
-    wait_until("the links", || others.iter().all(|other| admin.node().linked(&other.id)));
+    let is_known = |other: &&Machine| admin.node().sees(&other.id) == "alive";
+    wait_until("the admin sees all", || others.iter().all(is_known));
     admin.node().tell(&["members", "enable"]);
     let id = text(&admin.node().json("members")["list"]);
     for other in others {
