@@ -17,6 +17,7 @@ from .idle import WakeUps
 
 DHT_PROGRAM = Path(__file__).resolve().parents[3] / "tests/common/dht.py"
 NODES = [f"203.0.113.{last}" for last in range(1, 201)]
+GATEWAY = "203.0.113.254"
 # They fall silent later, and so stay in the routing tables of the others.
 SILENT_NODES = NODES[4::5]
 # Between each router and the DHT.
@@ -29,20 +30,27 @@ PORT = 8100
 
 
 def start_dht(trial: Trial) -> Host:
-    """Returns the internet, which has all nodes."""
-    machine = trial.lab.machine("internet")
-    machine.host.forward_packets()
-    for address in NODES:
-        machine.host.configure(f"ip address add {address} dev lo")
+    """Returns the internet, through which the nodes are reached."""
+    internet = trial.lab.network.host()
+    internet.forward_packets()
+    # libtorrent answers only on the interface that has its address, so the nodes need a host of their own.
+    machine = trial.lab.machine("dht")
+    internet.add_cable("dht", machine.host)
+    internet.configure(f"ip address add {GATEWAY}/24 dev dht")
+    internet.configure("ip link set dht up")
+    machine.host.bring_up(NODES[0])
+    for address in NODES[1:]:
+        machine.host.configure(f"ip address add {address}/24 dev {INTERFACE}")
+    machine.host.configure(f"ip route add default via {GATEWAY}")
     # Debian's package is only for its own Python. The program ends with its input.
     dht = machine.spawn(("/usr/bin/python3", DHT_PROGRAM, *NODES), subprocess.PIPE, subprocess.PIPE, subprocess.STDOUT)
     machine.children.append(dht)
     require(dht.stdout and dht.stdout.readline() == b"ready\n", "the DHT needs python3-libtorrent")
     time.sleep(SETTLE_S)
-    silence = f'iifname != "lo" ip daddr {{ {", ".join(SILENT_NODES)} }} drop;'
+    silence = f'iifname "{INTERFACE}" ip daddr {{ {", ".join(SILENT_NODES)} }} drop;'
     table = f"table ip dht {{ chain inbound {{ type filter hook input priority 0; {silence} }}; }}"
     machine.host.configure(f"nft {shlex.quote(table)}")
-    return machine.host
+    return internet
 
 
 class Household:
