@@ -16,6 +16,7 @@ pub mod link;
 
 /// The main function: runs the daemon or the command on the command line.
 pub fn main() -> std::process::ExitCode {
+    kith_os::memory::share_between_threads();
     kith_os::program::run_main(run)
 }
 

@@ -8,6 +8,14 @@ use std::time::Duration;
 /// A process that has computed this long between two calls may have freed much.
 const BUSY: Duration = Duration::from_millis(100);
 
+/// Makes threads share their freed memory. Otherwise each worker keeps the buffers of its last job,
+/// and a process grows with the number of threads that have ever worked. To be called before any
+/// thread starts.
+pub fn share_between_threads() {
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    crate::sys::memory::limit_arenas();
+}
+
 /// Trims the heap after work, and leaves an idle process alone.
 #[derive(Debug, Default)]
 pub struct Trimmer {
