@@ -71,7 +71,7 @@ struct ListOutput<'a> {
 pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
     let all = deliveries(&client, args.from.as_deref())?;
-    let mut waiting = unreceived(&all.incoming);
+    let waiting = unreceived(&all.incoming);
     if args.json && (args.list || waiting.is_empty()) {
         let files = waiting.into_iter().map(ListedFile::from).collect();
         return print(&json(ListOutput { files }, true)?);
@@ -86,14 +86,13 @@ pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Resul
     let into = out.as_ref().or(all.download_dir.as_ref()).map_or(".", String::as_str);
     let follow = Follow { progress: args.progress, json: args.json, ..Follow::default() };
     files::interrupt_says(&follow, Default::default());
-    // Failed files are tried last, because their senders may take a while to refuse them.
-    waiting.sort_by_key(|file| file.state == DeliveryState::Failed);
+    let waiting = in_order(waiting, args.force);
     let in_json = args.progress == Progress::Json;
     let mut failed = false;
-    let senders: BTreeSet<_> = waiting.iter().map(|file| file.with.0).collect();
+    let senders: BTreeSet<_> = waiting.iter().map(|(file, _)| file.with.0).collect();
     let (mut waiting, mut running) = (waiting.into_iter().peekable(), VecDeque::new());
     loop {
-        while let Some(file) = waiting.next_if(|next| may_begin(next, &running)) {
+        while let Some((file, force)) = waiting.next_if(|(next, _)| may_begin(next, &running)) {
             if let Some(error) = absent_sender(file) {
                 error.in_json(in_json).report();
                 failed = true;
@@ -104,7 +103,7 @@ pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Resul
                 message: file.message,
                 ticket: file.ticket.clone().unwrap_or_default(),
                 out: out.clone(),
-                force: args.force,
+                force,
             };
             running.push_back((file, client.call(&op::receive_file(&ask))));
         }
@@ -121,6 +120,19 @@ pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Resul
         error.in_json(in_json).report();
     }
     if failed { Err(CliError::silent(Exit::Failed)) } else { Ok(()) }
+}
+
+/// The files in the order of their downloads, each with whether it may overwrite. Of files with
+/// the same name, only the last may, and it goes first. So none overwrites another.
+fn in_order(waiting: Vec<&Delivery>, force: bool) -> Vec<(&Delivery, bool)> {
+    let mut names = BTreeSet::new();
+    let backwards = waiting.into_iter().rev();
+    let mut files =
+        Vec::from_iter(backwards.map(|file| (file, force && names.insert(folded(&file.name)))));
+    files.reverse();
+    // Failed files are tried last, because their senders may take a while to refuse them.
+    files.sort_by_key(|(file, overwrites)| (!overwrites, file.state == DeliveryState::Failed));
+    files
 }
 
 /// Whether a download may begin beside the running ones. Large files gain nothing from that, and

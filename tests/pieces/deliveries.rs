@@ -195,6 +195,14 @@ fn a_taken_name_gets_a_number_and_a_file_that_is_sent_again_arrives_again() {
     desk.tell(&["receive", "--force"]);
     assert_eq!(downloads(&desk), ["cv (2).txt=theirs", "cv.txt=forced"]);
     wait_sent(&laptop, &["received"; 4]);
+
+    // Only what was there before the command is overwritten.
+    for dir in ["a", "b"] {
+        fs::create_dir(path(&laptop, dir)).unwrap();
+        send(&laptop, &format!("{dir}/cv.txt"), dir.as_bytes());
+    }
+    desk.tell(&["receive", "--force"]);
+    assert_eq!(downloads(&desk), ["cv (2).txt=theirs", "cv (3).txt=a", "cv.txt=b"]);
 }
 
 #[test]
