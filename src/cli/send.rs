@@ -332,10 +332,12 @@ fn show(file: &Delivery, progress: Progress, is_list: bool) -> Result<(), CliErr
 }
 
 fn check_none_failed(files: &[Delivery], is_list: bool) -> Result<(), CliError> {
-    let Some(file) = files.iter().find(|file| file.state == DeliveryState::Failed) else {
-        return Ok(());
-    };
-    let what = format!("{} was not received", subject(file, is_list));
+    let mut failed = files.iter().filter(|file| file.state == DeliveryState::Failed);
+    let Some(file) = failed.next() else { return Ok(()) };
+    let mut what = format!("{} was not received", subject(file, is_list));
+    if let more @ 1.. = failed.count() as u64 {
+        what += &format!(", like {}; see {KITH} transfers", quantity(more, "other file"));
+    }
     let remedy = if file.removed { "" } else { "send it again" };
     Err(CliError::new(Exit::Failed, what, file.why.clone(), remedy))
 }

@@ -127,6 +127,24 @@ fn hundreds_of_named_files_arrive_once_each_although_the_recipient_crashes() {
 
 #[test]
 #[ignore = "full: slow"]
+fn failed_files_stay_listed_however_many_arrive_after_them() {
+    let laptop = Home::first("laptop");
+    let desk = laptop.add("desk");
+    desk.ok(&["down"]);
+    laptop.paste(
+        "echo a >lost && echo b >gone && node send lost gone --to desk --json && rm lost gone",
+    );
+    laptop.paste("mkdir many && seq 70 | split -l 1 - many/ && node send many/* --to desk --json");
+    desk.ok(&["up"]);
+    wait_until("the messages", || desk.ok(&["receive", "--list"]).lines().count() == 1 + 72);
+    let done = desk.run(&["receive"]);
+    assert_eq!(done.code, Some(1), "{done:?}");
+    wait_until("the receipts", || !laptop.ok(&["transfers"]).contains(" waiting "));
+    assert_eq!(laptop.ok(&["transfers"]).matches(" failed ").count(), 2);
+}
+
+#[test]
+#[ignore = "full: slow"]
 fn past_the_limit_both_sides_say_that_a_file_waits_and_its_loss_is_reported() {
     let laptop = Home::first("laptop");
     let desk = laptop.add("desk");

@@ -54,7 +54,9 @@ pub(super) fn describe(hold: HoldingState, device: &str) -> Option<String> {
         HoldingState::Fetching => format!("{device} is fetching it"),
         HoldingState::Held => format!("{device} holds it until it is received"),
         HoldingState::TooLarge => {
-            format!("it exceeds the holding_limit of {device}, so it stays on its sender")
+            format!(
+                "it exceeds the holding_limit of {device} or the number of files that it holds, so it stays on its sender"
+            )
         }
         HoldingState::NoRoom => {
             format!("the disk of {device} is too full to hold it, so it stays on its sender")

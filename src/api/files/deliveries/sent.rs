@@ -19,7 +19,7 @@ use crate::common::failure::Failure;
 use crate::messages::letters::done;
 use crate::shapes::{Delivery, HexFile, HexId, HexLetter};
 
-/// Maximum number of received and failed files in `GET transfers`.
+/// Maximum number of received files in `GET transfers`.
 const RECENT_MAX: usize = 64;
 
 /// The files whose tickets are in the body of a message.
@@ -45,15 +45,16 @@ pub(crate) async fn note_sent(
     Some(format!("the state of the files may be lost: {why}"))
 }
 
-/// The sent files that are waiting or transferring, and the latest others.
+/// The sent files that are not received, and the latest others.
 pub(crate) async fn recently_sent(context: &ApiContext) -> Result<Vec<Delivery>, Failure> {
     let wanted = DeliveriesWanted(DeliveryFilter::default());
     let report = context.ask(wanted).await?;
     let mut sent = list(context, &report.rows).await?;
-    let mut over = sent.iter().filter(|file| file.state.is_over()).count();
+    let is_received = |file: &Delivery| file.state == DeliveryState::Received;
+    let mut received = sent.iter().filter(|file| is_received(file)).count();
     sent.retain(|file| {
-        let surplus = file.state.is_over() && over > RECENT_MAX;
-        over -= usize::from(surplus);
+        let surplus = is_received(file) && received > RECENT_MAX;
+        received -= usize::from(surplus);
         !surplus
     });
     Ok(sent)
