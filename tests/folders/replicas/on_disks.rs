@@ -97,6 +97,19 @@ fn the_state_of_a_backup_includes_a_save_of_a_moment_ago_also_through_another_na
 }
 
 #[test]
+#[ignore = "full: slow"]
+fn a_preview_does_not_promise_a_file_whose_name_a_directory_has_taken() {
+    let (laptop, _) = laptop();
+    laptop.sh("rm notes/thesis.odt; mkdir notes/thesis.odt; touch notes/thesis.odt/inside");
+    wait(&laptop);
+    for preview in [&["--dry-run"][..], &[]] {
+        let done = laptop.node().ask(&[&["folder", "restore", "notes"], preview].concat());
+        let said = format!("{}{}", done.stdout, done.stderr);
+        assert!(done.code == Some(1) && said.contains("non-empty directory"), "{done:?}");
+    }
+}
+
+#[test]
 fn a_directory_on_the_same_disk_is_an_undo_and_no_second_copy() {
     let (laptop, undo) = laptop();
     laptop.write("thesis.odt", "second");

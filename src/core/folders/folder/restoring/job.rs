@@ -14,6 +14,7 @@ use super::unkept::{keeps_whole, may_concern, not_kept, topmost_unkept};
 use super::{Listing, Surroundings, Work};
 use crate::attributes::WantedList;
 use crate::browsing::search::Search;
+use crate::cause::Cause;
 use crate::entry::{Entry, Kind};
 use crate::event::{Answer, Effect, Reader};
 use crate::filter::PathState;
@@ -357,6 +358,13 @@ impl Job {
             listed.map(|all| all.choose(folder, &self.path, options, &plan)).unwrap_or_default();
         if options.dry_run {
             for (path, version) in std::mem::take(&mut plan.items) {
+                if options.to.is_none()
+                    && version.kind.has_content()
+                    && folder.index.has_below(&path)
+                {
+                    report.failed(&path, &Cause::AtDirectory.to_string());
+                    continue;
+                }
                 let replaces = options.to.is_none()
                     && folder.index.get(&path).is_some_and(|row| row.kind().has_content());
                 report.restored(version, replaces);
