@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use actix_web::web;
 use kith_actors::messages::{
-    AddFolder, BeginDisk, FolderAction, LeaveFolder, PlanDisk, PurgeDisk, Refused,
+    AddFolder, BeginDisk, ControlReplica, FolderAction, LeaveFolder, PlanDisk, PurgeDisk, Refused,
 };
 use kith_base::wire::bounded::Text;
 use kith_folders::replica::protocol::ReplicaError;
@@ -310,6 +310,12 @@ impl Request<'_> {
             return Ok(done);
         };
         done.disk = Some(FolderMember { id: member.id, label: member.label.clone() });
+        let has_failed = member.replica.as_ref().is_some_and(|one| one.obstacle.is_some());
+        if outcome == DiskBackupOutcome::Continued && has_failed {
+            let (folder, command) = (found.key().to_owned(), ReplicaCommand::TryAgain);
+            let again = ControlReplica { folder, replica: member.id.0, command };
+            done.error = self.context.ask_patiently(again).await?.err().map(|refused| refused.why);
+        }
         if let (DiskBackupOutcome::Continued, Some(code)) = (outcome, self.request.code) {
             act(self.context, "scan", folder, FolderAction::Rescan { verify: false }).await?;
             let unlock = ReplicaCommand::Unlock(code);

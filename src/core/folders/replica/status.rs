@@ -124,6 +124,8 @@ pub enum ReplicaCommand {
     Unlock(RecoveryCode),
     /// Go on without the records that cannot be read and the files that are lost.
     GiveUp,
+    /// Forget that writing has failed, and write at once. The user may have made room.
+    TryAgain,
     /// Decide about the changes of devices that may not write any more.
     Vouch {
         /// Whether members take them. Otherwise they become history.

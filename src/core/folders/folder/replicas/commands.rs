@@ -163,6 +163,10 @@ impl Replica {
         };
         let obstacle = self.obstacle(folder);
         match command {
+            ReplicaCommand::TryAgain => {
+                self.write_again();
+                self.answer(job, Answer::Done(1), turn)
+            }
             _ if !folder.writes() => {
                 self.refuse_commands("this device has read-only access to the folder", turn)
             }

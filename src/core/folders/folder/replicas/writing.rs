@@ -129,6 +129,13 @@ impl Replica {
         }
     }
 
+    /// Ends the pause after a failure. Only the next attempt says whether its cause is still there.
+    pub(super) fn write_again(&mut self) {
+        self.writing = Retry::default();
+        let unfitting = std::mem::take(&mut self.outgoing.unfitting);
+        unfitting.iter_from("").for_each(|item| self.comparison.touch(&item.path()));
+    }
+
     /// By the next link, the rows may be outdated, and the replica may have lost content that no record names.
     pub(super) fn plan_uploads_again(&mut self) {
         self.outgoing.ready.retain(|path, pending| {
