@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
 use kith_api::folders::{
-    AskDiskBackup, AskFolderWait, CopyState, DiskBackup, DiskBackupOutcome, FixAction, Folder,
-    FolderNotice, MemberProgress, NoticeKind, WAIT_TIMEOUT_MS_MAX,
+    AskDiskBackup, AskFolderWait, AskUnshareFolder, CopyState, DiskBackup, DiskBackupOutcome,
+    FixAction, Folder, FolderNotice, MemberProgress, NoticeKind, WAIT_TIMEOUT_MS_MAX,
 };
 use kith_api::op;
 use kith_api::shapes::{HexId, Shaped};
@@ -161,6 +161,12 @@ impl Run<'_> {
         loop {
             if let Some(disk) = &done.disk {
                 if is_missing(destination) {
+                    // It would count as complete, although the user cannot find it.
+                    if matches!(done.outcome, DiskBackupOutcome::Begun | DiskBackupOutcome::Added) {
+                        let (folder, with) = (self.ask.folder.clone(), vec![disk.id.0.to_string()]);
+                        self.client
+                            .call(&op::unshare_folder(&AskUnshareFolder { folder, with }))?;
+                    }
                     return Err(
                         self.failure(SANDBOXED, "choose a directory that the daemon can see")
                     );
