@@ -85,6 +85,16 @@ pub struct NamedState {
     /// What each member has last said about its disks.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub disk_hints: BTreeSet<(NodeId, DiskHint)>,
+    /// What each disk had when it was last complete here, if this device records its attributes.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub disk_digests: Vec<(NodeId, DiskDigests)>,
+}
+
+/// Lets a device tell that only attributes have changed while a disk is away.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskDigests {
+    pub index: u64,
+    pub attributes: u64,
 }
 
 /// Whether git's rules apply in a folder. Of two choices, the greater one holds.

@@ -102,6 +102,36 @@ fn system_an_exfat_disk_catches_up_wherever_it_returns_and_nothing_else_is_writt
 
 #[test]
 #[ignore = "system: needs root"]
+fn system_an_absent_disk_lacks_a_change_of_mode_also_after_a_restart() {
+    let [mut laptop] = running(["laptop"]);
+    let Some((disk, destination)) = backed_up(&laptop, Disk::external) else { return };
+    let shows = |laptop: &Machine, state: &str| {
+        laptop.folder(&["rescan", "notes"]);
+        let shown = laptop.node().tell(&["backup"]);
+        assert!(shown.contains(state), "{shown}");
+    };
+    disk.unplug();
+    laptop.until("the disk is away", |status| {
+        status["members"][0]["replica"]["disk"]["attached"] == false
+    });
+    laptop.sh("touch notes");
+    shows(&laptop, "has all changes");
+    laptop.sh("chmod 400 notes/thesis.odt");
+    shows(&laptop, "lacks up to 1 change");
+    disk.plug_in();
+    until_caught_up(&laptop, &destination);
+    shows(&laptop, "complete as of now");
+
+    disk.unplug();
+    laptop.stop();
+    laptop.start();
+    shows(&laptop, "has all changes");
+    laptop.sh("chmod o+t notes");
+    shows(&laptop, "lacks up to 1 change");
+}
+
+#[test]
+#[ignore = "system: needs root"]
 fn system_a_network_mount_takes_a_backup_and_may_be_away() {
     let [mut laptop] = stopped(["laptop"]);
     laptop.drop_privileges();
@@ -274,6 +304,11 @@ fn system_a_full_disk_is_reported_keeps_the_confirmed_state_and_goes_on_when_the
         assert!(!mentions(&backups(&laptop)[0]["copy"]["state"], "\"complete"));
         try_restore(&laptop, &laptop.at("copy"), &destination, &[]);
         assert_eq!(fs::read_to_string(laptop.at("copy/thesis.odt")).unwrap(), "first");
+        // The pauses between the daemon's own attempts grow, but a command does not wait for them.
+        for _ in 0..3 {
+            let full = laptop.node().ask(&["backup", "notes", text(&destination)]);
+            assert!(full.code == Some(1) && full.stderr.contains("full"), "{full:?}");
+        }
         fs::remove_file(filler).unwrap();
         back_up(&laptop, "notes", &destination, &[]);
         assert_eq!(restored(&laptop, &destination), laptop.files());

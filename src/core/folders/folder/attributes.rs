@@ -1,8 +1,9 @@
 //! The attributes on this disk, as the scans have read them. They are read only for backups.
 
-use crate::attributes::{Attributes, ScannedAttributes, has_directory_of};
+use crate::attributes::{Attributes, Form, ScannedAttributes, has_directory_of};
+use crate::index::fnv1a;
 use crate::packed::PackedMap;
-use crate::replica::decode;
+use crate::replica::{decode, encode};
 use crate::scan::Scope;
 
 /// What the disk says about the attributes of a path.
@@ -41,7 +42,20 @@ pub(super) struct DiskAttributes {
     /// Whether a full scan has read them.
     are_read: bool,
     items: PackedMap,
+    /// The sum of their hashes.
+    digest: u64,
     walk: Option<Walk>,
+}
+
+/// The hash of an item. It leaves out the time and the inode, which change although nobody has
+/// changed an attribute.
+fn hash(path: &str, value: &[u8]) -> u64 {
+    let Some(mut own) = decode::<Attributes>(value) else { return 0 };
+    match &mut own.form {
+        Form::File { inode } => *inode = None,
+        Form::Directory { modified_ns } | Form::Special { modified_ns, .. } => *modified_ns = 0,
+    }
+    fnv1a(encode(&(path, own)).into_iter())
 }
 
 impl DiskAttributes {
@@ -56,6 +70,11 @@ impl DiskAttributes {
 
     pub fn are_read(&self) -> bool {
         self.are_read
+    }
+
+    /// A number that changes with any mode, owner or extended attribute. None until they are read.
+    pub fn digest(&self) -> Option<u64> {
+        self.are_read.then_some(self.digest)
     }
 
     /// Whether this disk has attributes at all.
@@ -84,6 +103,8 @@ impl DiskAttributes {
             return Changed { scanned, is_awaited: false };
         };
         self.items = std::mem::take(&mut scanned.items);
+        let hashes = self.items.iter_from("").map(|item| hash(&item.path(), item.value));
+        self.digest = hashes.fold(0, u64::wrapping_add);
         walk.meanwhile.iter().for_each(|later| self.replace(later));
         self.are_read = true;
         Changed { scanned, is_awaited: walk.is_awaited }
@@ -91,10 +112,14 @@ impl DiskAttributes {
 
     fn replace(&mut self, ScannedAttributes { trees, items }: &ScannedAttributes) {
         for path in Vec::from_iter(trees.iter().flat_map(|tree| self.within(tree))) {
-            self.items.remove(&path);
+            let old = self.items.remove(&path).unwrap_or_default();
+            self.digest = self.digest.wrapping_sub(hash(&path, &old));
         }
         for item in items.iter_from("") {
-            self.items.insert(&item.path(), item.value);
+            let path = item.path();
+            let old = self.items.insert(&path, item.value).unwrap_or_default();
+            self.digest =
+                self.digest.wrapping_sub(hash(&path, &old)).wrapping_add(hash(&path, item.value));
         }
     }
 

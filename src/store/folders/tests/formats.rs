@@ -147,7 +147,7 @@ fn what_is_known_about_removed_nodes_is_saved_beside_a_state_that_older_versions
 
 #[test]
 fn named_state_is_saved_and_may_lack_fields_or_have_unknown_ones() {
-    use kith_folders::state::{FolderState, GitignoreChoice, NamedState, Restriction};
+    use kith_folders::state::{DiskDigests, FolderState, GitignoreChoice, NamedState, Restriction};
 
     use crate::folders::tables::{Item, named_item};
     let named = NamedState {
@@ -156,10 +156,11 @@ fn named_state_is_saved_and_may_lack_fields_or_have_unknown_ones() {
         restriction: Restriction::Lifted,
         disk_hints: [(kith_mesh::NodeId([7; 32]), kith_base::wire::bounded::Text::first_of("a"))]
             .into(),
+        disk_digests: vec![(kith_mesh::NodeId([7; 32]), DiskDigests { index: 1, attributes: 2 })],
     };
     let state = FolderState { named, ..FolderState::default() };
     let json = format!(
-        r#"{{"plain_replicas":[[{0}]],"restriction":"Lifted","gitignore":{{"at_ms":5,"applies":true}},"disk_hints":[[[{0}],"a"]]}}"#,
+        r#"{{"plain_replicas":[[{0}]],"restriction":"Lifted","gitignore":{{"at_ms":5,"applies":true}},"disk_hints":[[[{0}],"a"]],"disk_digests":[[[{0}],{{"index":1,"attributes":2}}]]}}"#,
         ["7"; 32].join(",")
     );
     assert_eq!(named_item(&state).1, json.as_bytes());

@@ -9,6 +9,7 @@ use crate::copies::{Intake, PathRanges, SHORT_DIGEST};
 use crate::folder::replicas::{Replica, Replicas};
 use crate::folder::{FolderView, Turn};
 use crate::safety::Backup;
+use crate::state::DiskDigests;
 
 /// The pause after going through what the replicas lack, for each path.
 const PAUSE_PER_PATH: Duration = Duration::from_millis(1);
@@ -25,6 +26,7 @@ impl Copies {
                     self.saving = self.saving.max(Saving::Soon);
                 }
                 self.has_all(id);
+                self.note_digests(id, replica, folder);
                 self.confirm(&mut backup, turn.unix_ms, turn.unix_ms, folder);
             } else if replica.is_away() {
                 self.follow_away(&mut backup, replica, folder, replicas, turn.unix_ms);
@@ -78,10 +80,44 @@ impl Copies {
         unix_ms: u64,
     ) {
         let told = self.memo.observations.get(&backup.replica);
-        let has_all = self.is_told_equal(&backup.replica, folder)
-            || replicas.backlog(disk, folder) == Some(0);
+        let has_all = self.backlog_of_absent((&backup.replica, disk), folder, replicas) == Some(0);
         let told_ms = told.and_then(|one| one.backup_ms).unwrap_or(0).min(unix_ms);
         backup.since_ms = if has_all { unix_ms } else { backup.since_ms.max(told_ms) };
+    }
+
+    /// Notes what a complete replica has, if it is a disk that has this device's attributes.
+    fn note_digests(&mut self, id: NodeId, replica: &Replica, folder: &FolderView) {
+        let attributes = folder.attributes.digest().filter(|_| replica.is_own_disk(folder));
+        let new =
+            attributes.map(|attributes| DiskDigests { index: folder.index.digest(), attributes });
+        let old = match new {
+            Some(new) => self.disk_digests.insert(id, new),
+            None => self.disk_digests.remove(&id),
+        };
+        if old != new {
+            self.saving = self.saving.max(Saving::Soon);
+        }
+    }
+
+    /// How many changes a disk lacks while it is away. Its log cannot be compared then, and the
+    /// index knows nothing of attributes.
+    pub(super) fn backlog_of_absent(
+        &self,
+        (id, disk): (&NodeId, &Replica),
+        folder: &FolderView,
+        replicas: &Replicas,
+    ) -> Option<u64> {
+        let lacks_attributes = self.disk_digests.get(id).is_some_and(|had| {
+            had.index == folder.index.digest()
+                && folder.attributes.digest().is_some_and(|now| now != had.attributes)
+        });
+        if lacks_attributes {
+            Some(1)
+        } else if self.is_told_equal(id, folder) {
+            Some(0)
+        } else {
+            replicas.backlog(disk, folder)
+        }
     }
 
     /// Whether a disk is known to have this very index. Another member may have had it since it was

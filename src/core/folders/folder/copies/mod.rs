@@ -9,7 +9,7 @@ mod hearing;
 mod recall;
 mod stating;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kith_mesh::access::FolderRole;
 use kith_mesh::{NodeId, Time};
@@ -22,7 +22,7 @@ use crate::entry::Kind;
 use crate::filter::Selection;
 use crate::holder::Holder;
 use crate::index::Index;
-use crate::state::FolderState;
+use crate::state::{DiskDigests, FolderState};
 use crate::status::{FolderRow, Presence};
 
 /// How soon the state must be saved.
@@ -56,11 +56,15 @@ pub(super) struct Copies {
     saved_stamp: u64,
     /// The earliest time to go through what the replicas lack.
     compare_at: Time,
+    /// [`NamedState::disk_digests`](crate::state::NamedState::disk_digests).
+    disk_digests: BTreeMap<NodeId, DiskDigests>,
 }
 
 impl Copies {
     pub fn new(state: &mut FolderState, index: &Index, has_joined: bool, unix_ms: u64) -> Copies {
-        Copies { memo: recall::memo(state, index, has_joined, unix_ms), ..Copies::default() }
+        let disk_digests = state.named.disk_digests.iter().copied().collect();
+        let memo = recall::memo(state, index, has_joined, unix_ms);
+        Copies { memo, disk_digests, ..Copies::default() }
     }
 
     pub fn save_to(
@@ -81,6 +85,7 @@ impl Copies {
             memo.published_ms = self.unpublished.since_ms.unwrap_or(unix_ms);
         }
         state.copies = memo.clone();
+        state.named.disk_digests = self.disk_digests.clone().into_iter().collect();
     }
 
     pub fn take_saving(&mut self) -> Saving {
@@ -345,10 +350,9 @@ impl Copies {
         for holder in &mut row.members {
             holder.observed = memo.observations.get(&holder.id).cloned().unwrap_or_default();
             holder.lacks_files = memo.exposure.lacks_files(&holder.id, folder.index);
-            let is_away = replicas.get(&holder.id).is_some_and(Replica::is_away);
-            if is_away && self.is_told_equal(&holder.id, folder) {
-                holder.backlog = Some(0);
-                holder.lacks_files = false;
+            if let Some(disk) = replicas.get(&holder.id).filter(|one| one.is_away()) {
+                holder.backlog = self.backlog_of_absent((&holder.id, disk), folder, replicas);
+                holder.lacks_files &= !self.is_told_equal(&holder.id, folder);
             }
             if folder.members.contains_key(&holder.id) || replicas.is_source(&holder.id) {
                 holder.observed.summary.heard_ms = row.now_ms;

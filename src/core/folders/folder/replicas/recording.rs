@@ -150,6 +150,11 @@ impl Replica {
             && self.recorder(folder).map_or(claims, |one| one.id == *folder.me)
     }
 
+    /// Whether it is on a disk, and gets the attributes of this device.
+    pub fn is_own_disk(&self, folder: &FolderView) -> bool {
+        self.disk.is_some() && self.is_recorder(folder)
+    }
+
     /// The recorder for the next record.
     pub(super) fn next_recorder(&self, folder: &FolderView) -> Option<Recorder> {
         let me = || Recorder { id: *folder.me, name: Text::first_of(folder.label) };
