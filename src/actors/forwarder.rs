@@ -11,7 +11,6 @@ mod saved;
 mod web_ui;
 
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
 use actix::{ArbiterHandle, AsyncContext, Context, Handler, Recipient, WrapFuture};
@@ -87,7 +86,7 @@ impl ForwarderDriver {
     pub fn new(ports: Ports, clock: Clock, settings: &Settings) -> ForwarderDriver {
         ForwarderDriver {
             // Handles are the ids of tunnels, and peers may still hold the tunnels of an earlier run.
-            last_handle: RandomState::new().hash_one(()) / 2,
+            last_handle: kith_store::random_number() / 2,
             opened: BTreeMap::new(),
             connections: Connections::default(),
             listeners: Listeners::default(),

@@ -243,8 +243,7 @@ impl Generation {
             graph,
             hooks: supervisor.hooks.clone(),
         };
-        // The standard library seeds each `RandomState` from the system's random numbers.
-        let seed = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), start_ms);
+        let seed = kith_store::random_number();
         let home = kith_folders::LocalNode { me, label, start_ms, seed };
         let core = kith_folders::Folders::new(home, limits);
         let driver = FoldersDriver::new(ports, boot.folders.clone(), &limits);

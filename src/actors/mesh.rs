@@ -1,7 +1,6 @@
 //! The actors of the mesh: PeerRegistry, Heartbeat, Topology, Members and GlobalDiscovery. A daemon
 //! adds the Supervisor and the services.
 
-use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
 use actix::{Addr, ArbiterHandle, AsyncContext, Context, Recipient};
@@ -182,16 +181,15 @@ impl Mesh {
             start_ms: config.home.start_ms,
             agree: Box::new(move |other| config.key.agree(other)),
         };
-        // The standard library seeds each `RandomState` from the system's random numbers.
-        let unguessable = || RandomState::new().hash_one(generation);
-        let core = DiscoveryCore::new(home, policy::discovery(settings), unguessable());
+        let core =
+            DiscoveryCore::new(home, policy::discovery(settings), kith_store::random_number());
         let driver = DiscoveryDriver::new(cores.clone(), view.clone());
         let line = lifeline(Child::GlobalDiscovery);
         discovery_ctx.run(GlobalDiscovery::new(core, driver, &shared, line));
 
         let access = Access { roster: roster.clone(), hold, ..Access::default() };
         let core = TopologyCore::new(identity, policy::topology(settings), crypto.clone())
-            .with_session(unguessable())
+            .with_session(kith_store::random_number())
             .with_tags(settings.tags.clone())
             .with_directory(config.directory, &config.book, access);
         let card = core.card();

@@ -60,5 +60,11 @@ pub fn random_secret() -> std::io::Result<[u8; 32]> {
     Ok(bytes)
 }
 
+/// A number that others cannot guess, for seeds and handles.
+pub fn random_number() -> u64 {
+    // The standard library seeds each `RandomState` from the system's random numbers.
+    std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), ())
+}
+
 #[cfg(test)]
 pub(crate) mod tests;

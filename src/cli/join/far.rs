@@ -1,7 +1,6 @@
 //! Joining across two NATs: the newcomer finds its inviter through global discovery, and both dial.
 
 use std::future::Future;
-use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
 use std::pin::Pin;
 
@@ -42,8 +41,7 @@ impl FarSearch {
     /// None unless it is wanted. The DHT's packets would bypass a proxy.
     pub fn new(line: &MemberInvitation, me: NodeId, port: u16, settings: &Loaded) -> Option<Self> {
         let network = &settings.settings.network;
-        // The standard library seeds each `RandomState` from the system's random numbers.
-        let seed = RandomState::new().hash_one(port);
+        let seed = kith_store::random_number();
         (FarSearch::is_wanted(line, settings) && network.proxy.get().is_none()).then(|| FarSearch {
             finder: Finder::new(me, port, unix_ms(), seed),
             clock: Clock::new(),

@@ -1,6 +1,5 @@
 //! `send -`: hands standard input to the daemon, which keeps it until it is received.
 
-use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Read};
 
 use kith_api::op;
@@ -12,7 +11,7 @@ const PART_BYTES: u64 = 1 << 20;
 
 /// Returns the path of the daemon's copy.
 pub fn spool(client: &Client, name: &str) -> Result<String, CliError> {
-    let number = RandomState::new().hash_one(());
+    let number = kith_store::random_number();
     let failure = |why: String| {
         CliError::new(Exit::Failed, "nothing was sent", why, "check the command before the pipe")
     };
