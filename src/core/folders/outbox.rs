@@ -13,15 +13,57 @@ use super::packed::PackedMap;
 pub(super) const FRESH_MAX: usize = 64;
 /// Number of paths that a sweep reads from the index at once.
 const READ_AHEAD: usize = 256;
+/// A [`Group`] of moves is complete with this many deletions.
+pub(super) const GROUP_MOVES: usize = 2_048;
+/// Maximum number of groups, in each of which a path may wait. The last one takes all the rest.
+const GROUPS_MAX: usize = 1_024;
 
 /// The waiting paths.
 #[derive(Debug, Default)]
 pub(super) struct Outbox {
     fresh: BTreeSet<(Priority, FolderPath)>,
-    /// Changes that are bulk, by priority.
-    queued: [PackedMap; Priority::ALL.len()],
+    /// Changes that are bulk. No group is empty.
+    queued: VecDeque<Group>,
     /// The sweep that is under way, and at most one that follows it.
     sweeps: VecDeque<Sweep>,
+}
+
+/// Changes that are sent before all later ones, by priority. A member recognises a move only if its
+/// new path soon follows the deletion, so the deletions of a large rename must not all go first.
+#[derive(Debug, Default)]
+struct Group {
+    paths: [PackedMap; Priority::ALL.len()],
+    /// How many paths of each priority it has got.
+    added: [usize; Priority::ALL.len()],
+}
+
+impl Group {
+    fn add(&mut self, priority: Priority, path: &str) {
+        let is_new = self.paths[priority as usize].insert(path, &[]).is_none();
+        self.added[priority as usize] += usize::from(is_new);
+    }
+
+    fn len(&self) -> usize {
+        self.paths.iter().map(PackedMap::len).sum()
+    }
+
+    fn first(&self) -> Option<Priority> {
+        Priority::ALL.into_iter().find(|priority| !self.paths[*priority as usize].is_empty())
+    }
+
+    fn deletions(&self) -> usize {
+        self.added[Priority::Deletion as usize]
+    }
+
+    /// Whether it has about as many files as deletions.
+    fn may_be_moves(&self) -> bool {
+        let (deletions, files) = (self.deletions(), self.added[Priority::File as usize]);
+        files <= 2 * deletions && deletions <= 2 * files
+    }
+
+    fn is_complete(&self) -> bool {
+        self.may_be_moves() && self.deletions() >= GROUP_MOVES
+    }
 }
 
 /// A pass over the entries in some buckets: one priority after the other, each by path.
@@ -70,7 +112,7 @@ impl Outbox {
     /// Number of waiting paths. It is an estimate while the index changes during a sweep, but zero only if none waits.
     pub fn len(&self) -> usize {
         let swept = self.sweeps.iter().map(|sweep| (sweep.ahead.len() + sweep.unread).max(1));
-        self.fresh.len() + self.queued.iter().map(PackedMap::len).chain(swept).sum::<usize>()
+        self.fresh.len() + self.queued.iter().map(Group::len).chain(swept).sum::<usize>()
     }
 
     /// Adds a changed path.
@@ -104,21 +146,34 @@ impl Outbox {
     /// paths of moved files. Both paths of a move are added between two calls.
     pub fn sort_fresh(&mut self) {
         if self.fresh.len() <= FRESH_MAX
+            && self.queued.len() <= 1
             && self.first_queued().is_none_or(|first| first == Priority::File)
         {
             return;
         }
+        let is_full = self.queued.len() >= GROUPS_MAX;
+        let open = self.queued.pop_back_if(|last| is_full || !last.is_complete());
+        let mut group = open.unwrap_or_default();
         for (priority, path) in self.fresh.split_off(&(Priority::Directory, FolderPath::default()))
         {
             match self.sweeps.front_mut().filter(|sweep| sweep.will_read(priority, &path)) {
                 Some(sweep) => sweep.unread += 1,
-                None => drop(self.queued[priority as usize].insert(&path, &[])),
+                None => group.add(priority, &path),
             }
         }
+        self.queued.extend((group.len() > 0).then_some(group));
     }
 
     fn first_queued(&self) -> Option<Priority> {
-        Priority::ALL.into_iter().find(|priority| !self.queued[*priority as usize].is_empty())
+        self.queued.front()?.first()
+    }
+
+    /// Whether deletions have been taken whose files are probably about to follow at new paths.
+    pub fn is_amid_moves(&self) -> bool {
+        self.queued.front().is_some_and(|group| {
+            group.may_be_moves()
+                && group.paths[Priority::Deletion as usize].len() < group.deletions()
+        })
     }
 
     /// Takes the next fresh change, if its priority is `last` or an earlier one.
@@ -132,7 +187,9 @@ impl Outbox {
         let swept = self.first_swept(index);
         match self.first_queued().filter(|queued| swept.is_none_or(|swept| *queued <= swept)) {
             Some(priority) => {
-                Some((priority, self.queued[priority as usize].pop_first()?.0.into()))
+                let (path, _) = self.queued.front_mut()?.paths[priority as usize].pop_first()?;
+                self.queued.pop_front_if(|group| group.len() == 0);
+                Some((priority, path.into()))
             }
             None => {
                 let next = self.sweeps.front_mut()?.ahead.pop_front();

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::entry::Content;
 use crate::index::Row;
-use crate::outbox::FRESH_MAX;
+use crate::outbox::{FRESH_MAX, GROUP_MOVES};
 use crate::{Author, FolderKey, Version};
 
 const PEER: NodeId = NodeId([2; 32]);
@@ -189,6 +189,28 @@ fn the_deletion_of_a_moved_file_is_sent_before_its_new_path() {
             }
         }
         assert_eq!(deleted.len(), moved);
+    }
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_slow_member_never_waits_with_deletions_whose_new_paths_are_held_back() {
+    let mut pair = Pair::new(0);
+    pair.digest();
+    let moves = 2 * PENDING_MAX;
+    for number in 0..moves {
+        pair.change(&format!("a/{number:06}"), FILE);
+        pair.change(&format!("d/{number:06}"), Kind::Deleted);
+        if number % 512 == 511 {
+            pair.round();
+        }
+    }
+    while pair.received.len() < 2 * moves {
+        pair.run();
+        let deletions = pair.received.iter().filter(|(_, entry)| entry.kind == Kind::Deleted);
+        assert_eq!(2 * deletions.count(), pair.received.len());
+        assert!((pair.report.wanted as usize) < PENDING_BOUND + 4 * GROUP_MOVES);
+        pair.apply_all();
     }
 }
 
