@@ -168,12 +168,12 @@ impl Schedule {
         self.full_at = self.full_at.min(now + SCAN_AFTER.max(self.full_took));
     }
 
-    /// Scans the whole folder at once, or after the full scan that is under way.
+    /// Scans the whole folder at once, or after the scans that are under way.
     pub fn rescan_now(&mut self, verify: bool, now: Time) {
         self.full_needed = true;
         self.full_verifies |= verify;
         self.pacing.release_all(now);
-        self.full_at = now;
+        self.full_at = self.full_at.min(now);
     }
 
     /// Reads what notices have reported, and the mapped files, at once. Returns false if changes
@@ -204,6 +204,14 @@ impl Schedule {
         self.count(|scope| matches!(scope, Scope::Paths(_))) > 0
     }
 
+    /// Whether the next full scan must wait for a scan of paths that has begun before it was due.
+    /// Side by side, both would read the same new files.
+    fn follows_paths(&self) -> bool {
+        let is_earlier =
+            |one: &Running| matches!(one.scope, Scope::Paths(_)) && one.begun <= self.full_at;
+        self.has_read_all && self.running.values().any(is_earlier)
+    }
+
     fn is_large_lane_free(&self) -> bool {
         self.count(|scope| matches!(scope, Scope::Large(_))) < LARGE_AT_ONCE
     }
@@ -225,6 +233,9 @@ impl Schedule {
 
     fn next_full(&mut self, now: Time) -> Option<Scope> {
         if self.is_full_running() || now < self.full_at.min(self.mapped_at) {
+            return None;
+        }
+        if now >= self.full_at && self.follows_paths() {
             return None;
         }
         // All folders are checked at the same times, so that they share one wake-up.
@@ -530,7 +541,8 @@ impl Schedule {
     }
 
     pub fn next_wake(&self) -> Option<Time> {
-        let full = (!self.is_full_running()).then_some(self.full_at.min(self.mapped_at));
+        let is_free = !self.is_full_running() && !self.follows_paths();
+        let full = is_free.then_some(self.full_at.min(self.mapped_at));
         let paths = self
             .paths_at
             .into_iter()
@@ -618,7 +630,22 @@ mod tests {
         }
         let Some(Scope::Paths(targets)) = schedule.begin(1, Time(0)) else { panic!("due") };
         assert_eq!(targets.len(), NOTICED_MAX);
+        schedule.end(1, ScanReport::default(), Time(0));
         assert_eq!(schedule.begin(2, Time(0) + SCAN_AFTER), Some(Scope::Full { verify: false }));
+    }
+
+    #[test]
+    fn a_full_scan_waits_only_for_the_paths_that_were_noticed_before_it() {
+        let mut schedule = after_first_scan(ScanReport::default());
+        schedule.noticed("copied".into(), WatchReport::default(), Time(5));
+        assert_eq!(schedule.begin(1, Time(5)), Some(Scope::Paths(vec![target("copied")])));
+        schedule.rescan_now(false, Time(5));
+        assert_eq!((schedule.begin(2, Time(5)), schedule.next_wake()), (None, None));
+        schedule.noticed("db".into(), WatchReport::default(), Time(6));
+        schedule.rescan_now(false, Time(6));
+        schedule.end(1, ScanReport::default(), Time(7));
+        assert_eq!(schedule.begin(2, Time(7)), Some(Scope::Full { verify: false }));
+        assert_eq!(schedule.begin(3, Time(7)), Some(Scope::Paths(vec![target("db")])));
     }
 
     #[test]

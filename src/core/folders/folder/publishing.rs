@@ -24,6 +24,7 @@ impl Folder {
             seen: &seen,
             row: row.as_ref(),
             known,
+            stamp,
             parked: parked.as_deref(),
         };
         let (triage, cause) = self.publisher.triage(change, &self.view());
@@ -48,8 +49,8 @@ impl Folder {
             {
                 self.log(&path, Cause::Damaged, turn)
             }
-            (Triage::Decide, _) => self.changed(&path, change, stamp, turn),
-            (_, None) => {}
+            (Triage::Decide, _) => self.changed(&path, change, turn),
+            (Triage::Repeat, _) | (_, None) => {}
             (Triage::Restamp, Some(row)) if row.stamp == stamp => {}
             (Triage::Restamp, Some(row)) => self.put(&path, Row { stamp, ..row.clone() }, turn),
             (Triage::AwaitMove, Some(row)) => self.publisher.await_move(&path, row, turn),
@@ -66,14 +67,8 @@ impl Folder {
         }
     }
 
-    fn changed(
-        &mut self,
-        path: &FolderPath,
-        change: Scanned,
-        stamp: Option<Stamp>,
-        turn: &mut Turn,
-    ) {
-        let seen = change.seen;
+    fn changed(&mut self, path: &FolderPath, change: Scanned, turn: &mut Turn) {
+        let Scanned { seen, stamp, .. } = change;
         // A damaged file that is renamed is published with its sound content, and then repaired.
         let damaged = self.damage.recognize(seen);
         let meant = damaged.as_ref().map_or(seen, |(sound, _)| sound);

@@ -34,8 +34,10 @@ impl Status<'_> {
         let announced =
             writers().filter_map(|member| member.progress).map(|progress| progress.unsent).max();
         let holds = self.view.holds();
+        // A rename leaves nothing to publish, although it begins like a deletion.
         let settling = !self.view.receive_only
             && self.folder.publisher.settling.is_pending()
+            && !self.view.index.local_changes().is_empty()
             && holds.is_empty();
         let (failing, troubles) = self.folder.contacts.errors(&self.view);
         let troubles = troubles.into_iter().take(PATHS_SHOWN);

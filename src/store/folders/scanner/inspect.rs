@@ -17,6 +17,7 @@ use kith_os::lease::{Lease, Tolerate, Use, has_locks};
 use kith_os::{CAPABILITIES, File, FileType, Meta, is_gone, processes, unless_gone};
 use kith_pieces::names::real;
 use kith_pieces::sha256::Method;
+use parking_lot::Mutex;
 
 use super::super::applier::foreign;
 use super::super::consistent::{Original, clear_own_journal};
@@ -132,6 +133,8 @@ pub(super) struct Inspector<'a> {
     pub is_backed_up: bool,
     /// The result of [`Inspector::is_removal_under_way`], which is found out once for each scan.
     pub removal: &'a OnceLock<bool>,
+    /// The directory that was last found to be missing.
+    pub gone: Mutex<Option<String>>,
 }
 
 impl Inspector<'_> {
@@ -195,8 +198,7 @@ impl Inspector<'_> {
         if filter.ignores(path, row.as_ref().is_some_and(|row| row.entry.kind == Kind::Directory)) {
             return Ok(Step::Done(Outcome::Unreported));
         }
-        let located =
-            self.root.locate(path)?.filter(|(_, meta)| !filter.ignores(path, meta.is_dir()));
+        let located = self.locate(path)?.filter(|(_, meta)| !filter.ignores(path, meta.is_dir()));
         if let Some((place, meta)) = &located {
             let name = split(path).1;
             let closed = (target.notice.verify && may_be_database(meta.bytes)).then_some(name);
@@ -275,6 +277,19 @@ impl Inspector<'_> {
             }
         };
         Ok(Step::Done(outcome))
+    }
+
+    /// As [`Root::locate`], but the files of a missing directory share one look for it.
+    fn locate(&self, path: &str) -> io::Result<Option<(Arc<Place>, Meta)>> {
+        let above = split(path).0;
+        if self.gone.lock().as_deref() == Some(above) {
+            return self.root.check_mounted(path).map(|()| None);
+        }
+        let located = self.root.locate(path)?;
+        if located.is_none() && unless_gone(self.root.place(above))?.is_none() {
+            *self.gone.lock() = Some(above.to_owned());
+        }
+        Ok(located)
     }
 
     /// `found_in`: the directory in which the file was found. It may have been renamed since.

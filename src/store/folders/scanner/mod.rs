@@ -28,6 +28,7 @@ use kith_folders::sqlite::database_of;
 use kith_folders::status::{Polling, StopReason};
 use kith_os::{FileType, Meta, is_gone, name, unless_gone};
 use kith_pieces::names::{check_path, portable, real};
+use parking_lot::Mutex;
 
 use self::directories::must_inspect;
 use self::inspect::{Inspector, Outcome};
@@ -526,6 +527,7 @@ impl<'a> Scanner<'a> {
                 audits: self.verify_all,
                 is_backed_up: self.attributes.is_some(),
                 removal: &removal,
+                gone: Mutex::default(),
             }
             .inspect(targets);
             let mut found = Vec::new();

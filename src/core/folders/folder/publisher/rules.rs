@@ -16,6 +16,8 @@ pub(in crate::folder) struct Scanned<'a> {
     pub row: Option<&'a Row>,
     /// The stamp that the scan has compared the disk with.
     pub known: Option<Stamp>,
+    /// The stamp that it has found.
+    pub stamp: Option<Stamp>,
     /// The last entry of a path without a row.
     pub parked: Option<&'a Entry>,
 }
@@ -25,6 +27,8 @@ pub(in crate::folder) struct Scanned<'a> {
 pub(in crate::folder) enum Triage {
     ScanAfterApply,
     ScanAgain,
+    /// Another scan has reported the same.
+    Repeat,
     /// At most its stamp is new.
     Restamp,
     /// It confirms a deletion, which is published with the other half of its move.
@@ -56,13 +60,18 @@ pub(in crate::folder) enum Action {
 
 impl Publisher {
     pub fn triage(&self, change: Scanned, folder: &FolderView) -> (Triage, Cause) {
-        let Scanned { path, seen, row, known, .. } = change;
+        let Scanned { path, seen, row, known, stamp, .. } = change;
         // A finding that may be out of date proves nothing, not even that all is unchanged.
         if folder.wants.is_applying(path) {
             return (Triage::ScanAfterApply, Cause::OutdatedScan);
         }
         if row.and_then(|row| row.stamp) != known {
-            return (Triage::ScanAgain, Cause::OutdatedScan);
+            // A change that has settled still needs its confirmation.
+            let is_repeat = !self.settling.is_ripe(path)
+                && row
+                    .is_some_and(|row| row.stamp == stamp && is_unchanged(path, row, seen, folder));
+            let triage = if is_repeat { Triage::Repeat } else { Triage::ScanAgain };
+            return (triage, Cause::OutdatedScan);
         }
         match row {
             None if !seen.kind.is_live() => (Triage::Restamp, Cause::Unchanged),

@@ -37,12 +37,39 @@ fn only_a_current_finding_at_a_synced_path_is_a_change() {
         let mut bench = Bench::new(2);
         setup(&mut bench);
         let row = bench.folder.index.get(path);
-        let change = Scanned { path, seen, row: row.as_ref(), known: None, parked: None };
+        let change =
+            Scanned { path, seen, row: row.as_ref(), known: None, stamp: None, parked: None };
         assert_eq!(
             bench.folder.publisher.triage(change, &bench.folder.view()),
             (*triage, cause.clone()),
             "{path}"
         );
+    }
+}
+
+#[test]
+fn a_change_that_two_scans_find_needs_no_third() {
+    let stamp = |number| Some(crate::index::Stamp(number));
+    let restamp = |bench: &mut Bench| {
+        let stamp = Some(crate::index::Stamp(2));
+        bench.folder.index.set("1".into(), Row { stamp, ..row(file(1)) })
+    };
+    let table: &[(Setup, _, _, _)] = &[
+        (restamp, file(1), stamp(2), Triage::Repeat),
+        (restamp, file(1), stamp(3), Triage::ScanAgain),
+        (restamp, file(5), stamp(2), Triage::ScanAgain),
+        (restamp, Seen::deleted(0), None, Triage::ScanAgain),
+        (settle_deletion, Seen::deleted(0), None, Triage::Repeat),
+        (ripen_deletion, Seen::deleted(0), None, Triage::ScanAgain),
+    ];
+    for (setup, seen, found, triage) in table {
+        let mut bench = Bench::new(2);
+        setup(&mut bench);
+        let row = bench.folder.index.get("1");
+        let (row, known) = (row.as_ref(), stamp(1));
+        let change = Scanned { path: "1", seen, row, known, stamp: *found, parked: None };
+        let (decided, _) = bench.folder.publisher.triage(change, &bench.folder.view());
+        assert_eq!(decided, *triage, "{seen:?} {found:?}");
     }
 }
 
@@ -78,8 +105,14 @@ fn a_change_is_published_unless_a_rule_says_why_not() {
         setup(&mut bench);
         let parked = (*path == "parked").then(|| row(file(7)).entry);
         let row = bench.folder.index.get(path);
-        let change =
-            Scanned { path, seen, row: row.as_ref(), known: None, parked: parked.as_ref() };
+        let change = Scanned {
+            path,
+            seen,
+            row: row.as_ref(),
+            known: None,
+            stamp: None,
+            parked: parked.as_ref(),
+        };
         let (decided, why) = bench.change(|folder, turn| {
             folder.publisher.decide(change, (&folder.alerts, &folder.upkeep), &folder.view(), turn)
         });
@@ -104,4 +137,17 @@ fn a_file_that_a_program_is_writing_is_explained_before_its_older_hold() {
     bench.folder.schedule.add(1, Scope::Paths(moving.clone()), Time(0));
     bench.folder.schedule.end(1, ScanReport { moving, ..ScanReport::default() }, Time(0));
     assert_eq!(why(&bench), Why::Open);
+}
+
+#[test]
+fn a_folder_is_not_scanning_once_all_its_deletions_have_turned_out_to_be_moves() {
+    let mut bench = Bench::new(2);
+    bench.folder.schedule.begin(1, Time(0));
+    bench.folder.schedule.end(1, ScanReport::default(), Time(0));
+    let is_scanning = |bench: &Bench| bench.folder.status().row(Time(0), START_MS).scanning;
+    settle_deletion(&mut bench);
+    bench.change(|folder, turn| folder.publisher.await_move(&"1".into(), &row(file(1)), turn));
+    assert!(is_scanning(&bench));
+    bench.folder.index.set("1".into(), row(Seen::deleted(0)));
+    assert!(!is_scanning(&bench));
 }
