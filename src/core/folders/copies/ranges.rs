@@ -1,5 +1,6 @@
 //! A set of paths that stays small, because people select and add whole directories.
 
+use std::iter::once;
 use std::ops::Bound;
 
 use serde::{Deserialize, Serialize};
@@ -9,6 +10,8 @@ use crate::index::Index;
 /// Beyond either of these limits, neighbouring ranges are merged.
 pub(super) const RANGES_MAX: usize = 256;
 const BYTES_MAX: usize = 24 * 1024;
+/// This many files are counted before any outside the set, which may lie behind many deleted ones.
+const HEAD_START: u64 = 256;
 
 /// The paths from `start` up to, but without, `end`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,11 +39,14 @@ fn after(path: &str) -> String {
     [path, "\0"].concat()
 }
 
+/// A text that follows every path. It is longer than a name can be.
+fn end_of_all() -> String {
+    String::from_iter([char::MAX; 256])
+}
+
 impl PathRanges {
     pub fn all(since_ms: u64) -> PathRanges {
-        // This is longer than a name can be.
-        let end = String::from_iter([char::MAX; 256]).into();
-        PathRanges(vec![Range { start: "".into(), end, since_ms }])
+        PathRanges(vec![Range { start: "".into(), end: end_of_all().into(), since_ms }])
     }
 
     pub fn is_empty(&self) -> bool {
@@ -50,6 +56,27 @@ impl PathRanges {
     /// The start and the end of each range.
     pub fn bounds(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|range| (&*range.start, &*range.end))
+    }
+
+    /// Number of published files in the set. During a first sync it has nearly all, and every status
+    /// asks. So the others are counted alongside, and the count that ends first decides.
+    pub fn count_files(&self, index: &Index) -> u64 {
+        let last = end_of_all();
+        let ends = once("").chain(self.bounds().map(|(_, end)| end));
+        let starts = self.bounds().map(|(start, _)| start).chain([&*last]);
+        let inside = self.bounds().flat_map(|range| index.files_between(range));
+        let mut outside = ends.zip(starts).flat_map(|gap| index.files_between(gap));
+        let (mut count, mut others) = (0, 0);
+        for _ in inside {
+            count += 1;
+            if count > HEAD_START {
+                if outside.next().is_none() {
+                    return index.totals().files - index.edited_files() as u64 - others;
+                }
+                others += 1;
+            }
+        }
+        count
     }
 
     /// The time of the oldest range.
@@ -248,6 +275,23 @@ mod tests {
             assert!(found.is_superset(&chosen) && found.len() <= 1_200);
             assert!(set.bytes() <= BYTES_MAX && set.0.len() <= RANGES_MAX);
         }
+    }
+
+    #[test]
+    fn files_are_counted_whether_the_set_has_few_or_nearly_all() {
+        let paths = Vec::from_iter((0..1_000).map(|n| format!("{n:03}")));
+        let mut index = index_of(&paths);
+        let edit = Box::new(index.get("500").unwrap().seen());
+        index.set("500".into(), Row { local_change: Some(edit), ..index.get("500").unwrap() });
+        index.set("501".into(), Row::new(Entry::unknown(), None));
+        for ranges in
+            [&[("0", "1")][..], &[("0", "6")], &[("002", "3"), ("31", "999")], &[("", "a")]]
+        {
+            let mut set = PathRanges::default();
+            ranges.iter().for_each(|range| set.insert_range(*range, 0, &index));
+            assert_eq!(set.count_files(&index), files(&set, &index).len() as u64, "{ranges:?}");
+        }
+        assert_eq!(PathRanges::all(0).count_files(&index), 998);
     }
 
     proptest! {

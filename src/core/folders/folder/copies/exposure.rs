@@ -115,19 +115,19 @@ impl ExposureMemo {
         folder: &FolderView,
     ) -> Safety {
         let ranges = self.only_here(witnesses, folder.index);
-        let files = || ranges.bounds().flat_map(|range| folder.index.files_between(range));
+        let files = ranges.bounds().flat_map(|range| folder.index.files_between(range));
         // During a large transfer, a member says how many changes it lacks, but not which.
         let takers = row.members.iter().filter(|one| {
             witnesses.contains(&one.id) && !one.partial && one.differing == 0 && !row.receive_only
         });
         let takers = takers.filter(|one| !one.observed.has_named_gaps);
         let most = takers.filter_map(|one| one.backlog.filter(|count| *count > 0)).min();
-        let count = files().count() as u64;
+        let count = ranges.count_files(folder.index);
 
         let mut safety = Safety {
             only_here: most.map_or(count, |most| most.min(count)),
             only_here_since_ms: self.since_ms(&ranges, times),
-            only_here_paths: files().take(PATHS_SHOWN).map(|item| item.path()).collect(),
+            only_here_paths: files.take(PATHS_SHOWN).map(|item| item.path()).collect(),
             ..Safety::default()
         };
         self.add_unpublished(&mut safety, row, folder);
