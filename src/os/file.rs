@@ -212,6 +212,11 @@ impl File {
         drop_cached(&self.fd);
     }
 
+    /// The same for a file that is synced. It does not wait for the disk.
+    pub fn drop_clean(&self) {
+        cache::drop_clean(&self.fd);
+    }
+
     /// Its owner, group and permissions, and the tags and comments in its extended attributes.
     pub fn access(&self) -> io::Result<Access> {
         let _call = self.faults.begin(Op::Stat)?;

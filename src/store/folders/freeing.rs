@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::ops::ControlFlow;
+use std::time::Instant;
 
 use kith_folders::browsing::{
     COPIES_MAX, FreeCandidate, FreeScope, Held, Inventory, KeptFiles, NamedKind, Tag, WhyKept,
@@ -23,7 +24,7 @@ use super::hash::kind_of;
 use super::history::surface;
 use super::root::{Place, Root};
 use super::site::Site;
-use super::stamp::{is_as_it_was, stamp};
+use super::stamp::{CLOCK_STEP, age, is_as_it_was, stamp};
 use super::walk::{Tolerance, Walk};
 use crate::pieces::place::split;
 
@@ -31,6 +32,8 @@ use crate::pieces::place::split;
 const BATCH_BYTES: u64 = 256 << 20;
 /// A batch ends after this many bytes of paths and link targets, so that it fits into a frame.
 const NAMES_BYTES: usize = 24 << 10;
+/// This much of each file in a batch is requested from the disk before the first is compared.
+const AHEAD_BYTES: u64 = 128 << 10;
 
 fn tag_prefix() -> String {
     format!("{TEMPORARY_PREFIX}freeing-")
@@ -95,38 +98,58 @@ fn compare(place: &Place, name: &[u8], meta: &Meta, kind: &Kind) -> io::Result<O
 
 /// Whether each file is on the disk itself, and not only in the index or in memory.
 pub(super) fn check(root: &Root, files: &[NamedKind], tag: Tag) -> io::Result<Vec<Held>> {
-    let is_synced = files.is_empty() || root.top.dir.sync_file_system()?;
-    let check = |(path, kind): &NamedKind| {
-        let found = root.locate(path)?.filter(|_| !root.conditions.filter.ignores(path, false));
-        let Some((place, meta)) = found else {
-            return Ok(if packed::has(root.site, path, kind)? {
-                Held::Copy
-            } else {
-                Held::Nothing
-            });
-        };
-        let name = real(split(path).1);
-        if has_tag(&place, tag)? {
-            return Ok(Held::SameFile);
-        }
-        let file = meta.is_file().then(|| place.dir.open_file(&name)).transpose()?;
-        if !is_synced || place.submounted {
-            file.iter().try_for_each(|file| file.sync_read_only())?;
-            place.dir.sync()?;
-        }
-        file.iter().for_each(|file| file.drop_cached());
-        if local::shared_content(root.site, path)?.is_some_and(|it| Some(it) == kind.content()) {
-            return Ok(Held::Copy);
-        }
-        Ok(compare(&place, &name, &meta, kind)?.map_or(Held::Damaged, |_| Held::Copy))
-    };
-    let checked = files.iter().map(|file| {
-        check(file).unwrap_or_else(|error: io::Error| {
+    let begun = Instant::now();
+    let has_synced = files.is_empty() || root.top.dir.sync_file_system()?;
+    let is_synced =
+        |meta: &Meta| has_synced && age(meta.changed_ns()) > begun.elapsed() + CLOCK_STEP;
+    // One after the other, each small file would wait for the disk.
+    let reloads = Vec::from_iter(files.iter().map(|(path, _)| reload(root, path, is_synced)));
+    let checked = files.iter().zip(reloads).map(|(file, reload)| {
+        reload.and_then(|reloaded| check_one(root, file, reloaded, tag)).unwrap_or_else(|error| {
             log::warn!("cannot confirm {}: {error}", root.site.path(&file.0).display());
             Held::Damaged
         })
     });
     Ok(checked.collect())
+}
+
+/// Makes sure that a file is on the disk, and begins to read it from there. Returns its stamp.
+fn reload(root: &Root, path: &str, is_synced: impl Fn(&Meta) -> bool) -> io::Result<Option<Stamp>> {
+    let found = root.locate(path)?.filter(|_| !root.conditions.filter.ignores(path, false));
+    let Some((place, meta)) = found else { return Ok(None) };
+    let file = meta.is_file().then(|| place.dir.open_file(&real(split(path).1))).transpose()?;
+    if !is_synced(&meta) || place.submounted {
+        file.iter().try_for_each(|file| file.sync_read_only())?;
+        place.dir.sync()?;
+    }
+    if let Some(file) = file {
+        file.drop_clean();
+        file.read_ahead(0, AHEAD_BYTES);
+    }
+    Ok(Some(stamp(&meta)))
+}
+
+fn check_one(
+    root: &Root,
+    (path, kind): &NamedKind,
+    reloaded: Option<Stamp>,
+    tag: Tag,
+) -> io::Result<Held> {
+    let found = root.locate(path)?.filter(|_| !root.conditions.filter.ignores(path, false));
+    let Some((place, meta)) = found else {
+        return Ok(if packed::has(root.site, path, kind)? { Held::Copy } else { Held::Nothing });
+    };
+    if has_tag(&place, tag)? {
+        return Ok(Held::SameFile);
+    }
+    // What has been written since may be only in memory.
+    if reloaded != Some(stamp(&meta)) {
+        return Ok(Held::Nothing);
+    }
+    if local::shared_content(root.site, path)?.is_some_and(|it| Some(it) == kind.content()) {
+        return Ok(Held::Copy);
+    }
+    Ok(compare(&place, &real(split(path).1), &meta, kind)?.map_or(Held::Damaged, |_| Held::Copy))
 }
 
 /// The next files that may be freed. Rule files stay, because they keep other files private.

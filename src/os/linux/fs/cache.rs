@@ -38,15 +38,16 @@ pub(crate) fn or_plain_sync(_: &File, synced: io::Result<()>) -> io::Result<()> 
 }
 
 pub(crate) fn drop_cached(file: &File) {
-    for last in [false, true] {
-        if let Err(error) = fadvise(file, 0, None, Advice::DontNeed) {
-            log::error!("cannot drop cached data that the system failed to write: {error}");
-        }
-        if !last {
-            // Pages that are being written cannot be dropped. This sync waits for them. Its result does not matter,
-            // because later reads show what is on the disk.
-            let _ = file.sync_data();
-        }
+    drop_clean(file);
+    // Pages that are being written cannot be dropped. This sync waits for them. Its result does not matter,
+    // because later reads show what is on the disk.
+    let _ = file.sync_data();
+    drop_clean(file);
+}
+
+pub(crate) fn drop_clean(file: &File) {
+    if let Err(error) = fadvise(file, 0, None, Advice::DontNeed) {
+        log::error!("cannot drop cached data, which may differ from the disk: {error}");
     }
 }
 

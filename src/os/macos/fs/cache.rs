@@ -27,6 +27,8 @@ pub(crate) fn or_plain_sync(file: &File, synced: io::Result<()>) -> io::Result<(
 /// There is no call for this.
 pub(crate) fn drop_cached(_: &File) {}
 
+pub(crate) fn drop_clean(_: &File) {}
+
 /// Only Linux leaves such blocks.
 pub(crate) fn clear_if_unreadable(_: &File, _: u64, _: &mut [u8]) -> io::Result<()> {
     Ok(())

@@ -15,6 +15,8 @@ pub(crate) fn sync_disk(_: &File) -> io::Result<()> {
 
 pub(crate) fn drop_cached(_: &File) {}
 
+pub(crate) fn drop_clean(_: &File) {}
+
 pub(crate) fn clear_if_unreadable(_: &File, _: u64, _: &mut [u8]) -> io::Result<()> {
     Ok(())
 }
