@@ -48,15 +48,16 @@ impl ReplicaHistory {
     }
 
     fn dated(&self, path: &str, version: Version) -> LoggedVersion {
+        let (by, key) = self.timeline.origin(&version).clone();
         let record = HistoryRecord {
             seen: version.seen,
-            by: version.by,
+            by,
             since_ms: self.dating.time_of(version.begun.number),
             until_ms: version.ended.map_or(u64::MAX, |(end, _)| self.dating.time_of(end.number)),
             fate: version.ended.map_or(Fate::Current, |(_, fate)| fate),
         };
         let (path, available) = (Text::first_of(path), version.available);
-        LoggedVersion { listed: ListedRecord { path, record, available }, key: version.key }
+        LoggedVersion { listed: ListedRecord { path, record, available }, key }
     }
 
     /// The moment of its attributes that a time means.

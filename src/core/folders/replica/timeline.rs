@@ -2,7 +2,7 @@
 //!
 //! A restore of a whole folder reads every path, so the versions are packed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use kith_base::wire::bounded::Text;
@@ -34,12 +34,15 @@ pub(super) struct Change {
     signer: Option<usize>,
 }
 
+/// The author of a version, and the key of its content. Most versions share both with many others.
+pub(super) type Origin = (Text<LABEL_BYTES_MAX>, KeyId);
+
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Version {
     pub seen: Seen,
-    pub by: Text<LABEL_BYTES_MAX>,
-    /// The key of its content, and whether the replica still has that.
-    pub key: KeyId,
+    /// A position in [`Timeline::origins`].
+    origin: usize,
+    /// Whether the replica still has its content.
     pub available: bool,
     pub begun: Change,
     pub ended: Option<(Change, Fate)>,
@@ -82,6 +85,8 @@ pub(crate) struct Timeline {
     /// The other versions. Each has a key of its own, so that a change does not copy them all.
     earlier: PackedMap,
     signers: Vec<NodeId>,
+    origins: Vec<Origin>,
+    positions: BTreeMap<Origin, usize>,
     /// No version that has outlasted this record is left out.
     pub(super) listed_from: u64,
 }
@@ -102,8 +107,7 @@ impl Timeline {
             let exists = stored.entry.kind.is_live() && stored.condition != Condition::Dropped;
             let mut new = exists.then(|| Version {
                 seen: Seen::of(&stored.entry),
-                by: stored.entry.by.clone(),
-                key: stored.key,
+                origin: self.position_of((stored.entry.by.clone(), stored.key)),
                 available: stored.condition != Condition::Lost,
                 begun: change,
                 ended: None,
@@ -112,7 +116,9 @@ impl Timeline {
             let last = latest.as_mut().map(|latest| &mut latest.version);
             if let Some(current) = last.filter(|last| last.ended.is_none()) {
                 if let Some(same) = new.take_if(|new| new.seen == current.seen) {
-                    (current.key, current.available) = (same.key, same.available);
+                    let (by, _) = self.origin(current).clone();
+                    current.origin = self.position_of((by, stored.key));
+                    current.available = same.available;
                 } else {
                     let fate = match current.seen.kind.content() {
                         _ if exists => Fate::Replaced,
@@ -130,6 +136,17 @@ impl Timeline {
                 self.latest.insert(path, &encode(&latest));
             }
         }
+    }
+
+    fn position_of(&mut self, origin: Origin) -> usize {
+        *self.positions.entry(origin).or_insert_with_key(|origin| {
+            self.origins.push(origin.clone());
+            self.origins.len() - 1
+        })
+    }
+
+    pub(super) fn origin(&self, version: &Version) -> &Origin {
+        &self.origins[version.origin]
     }
 
     /// Keeps a version that gets a successor. Returns the ordinals of all that precede that one.
