@@ -14,16 +14,19 @@ def members_of(device: Device) -> set[str]:
 
 
 def members(trial: Trial) -> None:
-    """Invite devices, look at the network, and rename and remove devices."""
+    """In a network of many devices, invite one, look at them all, and rename and remove one."""
     lab = trial.lab
-    # Besides the devices that come and go, there is an admin, and a witness that must learn of each change.
+    # Besides the guests, there is an admin, and a witness that must learn of each change.
     names = ["admin", "witness", *(f"guest-{number:03}" for number in range(trial.size))]
     machines = [lab.machine(name, host) for name, host in zip(names, lab.network.lan(len(names)), strict=True)]
     admin, witness = start_users(trial, machines[:2])
     guests = [Device(trial.kith, lab, machine) for machine in machines[2:]]
-    with trial.step("invite and join each"):
-        for guest in guests:
-            guest.up(admin.invite())
+    for guest in guests[1:]:
+        guest.up(admin.invite())
+    wait_until_online([admin.device, witness.device, *guests[1:]])
+    lab.wait_until_quiet()
+    with trial.step("invite one, and join"):
+        guests[0].up(admin.invite())
         wait_until_online([admin.device, witness.device, *guests])
     require(members_of(witness.device) == set(names), "the member list is wrong")
 
@@ -42,9 +45,10 @@ def members(trial: Trial) -> None:
         admin.rename(guests[0].name, "renamed")
         lab.wait("the witness to see the name", lambda: "renamed" in members_of(witness.device), DISK_POLL_S)
 
-    with trial.step("remove all"):
-        admin.remove(["renamed", *names[3:]])
-        lab.wait("the witness to see the removals", lambda: members_of(witness.device) == set(names[:2]), DISK_POLL_S)
+    staying = set(names) - {guests[0].name}
+    with trial.step("remove one"):
+        admin.remove("renamed")
+        lab.wait("the witness to see the removal", lambda: members_of(witness.device) == staying, DISK_POLL_S)
 
 
 CASES = [Case("members", members, 3, "devices")]

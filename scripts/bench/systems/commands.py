@@ -137,8 +137,8 @@ class Commands:
     def rename(self, other: str, name: str) -> None:
         self.run("rename", other, name)
 
-    def remove(self, others: list[str]) -> None:
-        self.run("remove", "--yes", *others)
+    def remove(self, other: str) -> None:
+        self.run("remove", "--yes", other)
 
     def offer_port(self, port: int) -> None:
         self.run("offer", port)

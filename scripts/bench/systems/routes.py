@@ -202,9 +202,8 @@ class Routes:
     def rename(self, other: str, name: str) -> None:
         self.post("members/rename", who=other, name=name)
 
-    def remove(self, others: list[str]) -> None:
-        for other in others:
-            self.post("members/remove", who=other)
+    def remove(self, other: str) -> None:
+        self.post("members/remove", who=other)
 
     def offer_port(self, port: int) -> None:
         self.post("offer", service=str(port))
