@@ -22,9 +22,15 @@ pub fn check_creatable(path: &str) -> Result<(), name::Unsupported> {
 
 /// A local path as text. Bytes that are not UTF-8 are encoded as in manifests.
 pub fn to_text(path: &Path) -> Result<String, BadFileName> {
-    let parts = path_bytes(path).split(|byte| char::from(*byte) == MAIN_SEPARATOR);
-    let parts = parts.map(|part| if part.is_empty() { Ok(String::new()) } else { portable(part) });
-    Ok(parts.collect::<Result<Vec<String>, BadFileName>>()?.join(MAIN_SEPARATOR_STR))
+    let bytes = path_bytes(path);
+    let mut text = String::with_capacity(bytes.len());
+    for (at, part) in bytes.split(|byte| char::from(*byte) == MAIN_SEPARATOR).enumerate() {
+        text.extend((at > 0).then_some(MAIN_SEPARATOR));
+        if !part.is_empty() {
+            text += &portable(part)?;
+        }
+    }
+    Ok(text)
 }
 
 /// Converts a path to text for clients. A path that [`to_text`] refuses is shown as well as possible.

@@ -3,6 +3,8 @@
 //! PURE. Ids, states and numbers are never cut. Labels and reasons are cut with `…`. If that is not enough, the least
 //! important columns are left out. Output to files is never cut.
 
+use std::iter::repeat_n;
+
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 use crate::cli::terminal_style::TerminalStyle;
@@ -131,13 +133,13 @@ impl Cell {
     }
 
     fn width(&self) -> usize {
-        self.text.width() + self.tail.width()
+        width_of(&self.text) + width_of(&self.tail)
     }
 
     /// The text, cut to `columns`.
     fn fitted(&self, column: Column, columns: usize) -> String {
         if self.width() <= columns {
-            return format!("{}{}", self.text, self.tail);
+            return [&*self.text, &self.tail].concat();
         }
         let room = columns.saturating_sub(self.tail.width());
         let text = match column.way {
@@ -221,15 +223,16 @@ impl Table {
                 }
                 _ => entry.fitted(*column, width),
             };
-            let gap = " ".repeat(width.saturating_sub(text.width()));
+            let gap = width.saturating_sub(width_of(&text));
+            let (before, after) = if entry.right { (gap, GAP) } else { (0, gap + GAP) };
             // Spaces are not colored, so that trailing ones can be removed.
             let code = line_style.or(entry.color.map(Color::code)).filter(|_| !text.is_empty());
-            let text = code.map_or(text.clone(), |code| painted(&text, code, self.style));
-            line += &if entry.right { gap + &text } else { text + &gap };
-            line += &" ".repeat(GAP);
+            line.extend(repeat_n(' ', before));
+            line += &code.map(|code| painted(&text, code, self.style)).unwrap_or(text);
+            line.extend(repeat_n(' ', after));
             start += width + GAP;
         }
-        format!("{}\n{}", line.trim_end(), below.concat())
+        [line.trim_end(), "\n", &below.concat()].concat()
     }
 
     /// The width of the widest text in each column, with its name.
@@ -288,6 +291,11 @@ impl Table {
         let most = self.style.columns.unwrap_or(usize::MAX);
         fold(&format!("(not shown: {})", names.join(", ")), most).join("\n") + "\n"
     }
+}
+
+/// The columns that a safe text takes. A long table has nearly only ASCII.
+fn width_of(text: &str) -> usize {
+    if text.is_ascii() { text.len() } else { text.width() }
 }
 
 /// Formats a word with an escape sequence.

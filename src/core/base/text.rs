@@ -131,6 +131,10 @@ fn shapes(c: char) -> bool {
 }
 
 fn visible(text: &str, columns_max: usize, backslashes: bool) -> String {
+    let is_plain = |byte: u8| matches!(byte, b' '..=b'~') && byte != b'\\';
+    if text.len() <= columns_max && text.bytes().all(is_plain) {
+        return text.to_owned();
+    }
     let mut shown = String::new();
     let mut columns = 0;
     for c in text.chars() {

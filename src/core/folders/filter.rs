@@ -529,7 +529,7 @@ pub fn is_covered(path: &str, paths: &BTreeSet<String>) -> bool {
 
 /// Those of the paths that lie below a directory.
 pub(super) fn paths_below<'a>(paths: &'a BTreeSet<String>, directory: &str) -> Range<'a, String> {
-    if directory.is_empty() {
+    if directory.is_empty() || paths.is_empty() {
         return paths.range::<String, _>(..);
     }
     // In the order of paths, `0` follows `/`.

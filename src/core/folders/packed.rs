@@ -1,7 +1,7 @@
 //! A sorted map from paths to bytes for millions of paths. Neighboring paths share one allocation and their common
 //! prefix, so an item takes little more than its file name and its value.
 
-use std::cmp::{Ordering, Reverse};
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::ops::Range;
@@ -53,7 +53,8 @@ impl<'a> PackedItem<'a> {
 
     /// Orders the paths of one block. The more a path shares with the key, the closer it follows the key.
     fn compare(&self, other: &PackedItem) -> Ordering {
-        (Reverse(self.head.len()), self.tail).cmp(&(Reverse(other.head.len()), other.tail))
+        // Tails differ within their first bytes, so a loop is faster than a call of `memcmp`.
+        other.head.len().cmp(&self.head.len()).then_with(|| self.tail.iter().cmp(other.tail))
     }
 
     fn write(&self, out: &mut Vec<u8>) {

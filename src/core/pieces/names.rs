@@ -153,6 +153,10 @@ fn stands_for(c: char) -> Option<u8> {
     after(STAND_INS).or_else(|| after(CONTROL_STAND_INS).filter(|byte| *byte < b' '))
 }
 
+fn has_stand_ins(text: &str) -> bool {
+    !text.is_ascii() && text.contains(|c| stands_for(c).is_some())
+}
+
 /// Writes stand-ins for bytes that are not UTF-8, for characters that look like stand-ins, and for
 /// those that `is_unfit` selects by their offset and themselves.
 fn with_stand_ins(bytes: &[u8], is_unfit: impl Fn(usize, char) -> bool) -> String {
@@ -174,7 +178,7 @@ fn with_stand_ins(bytes: &[u8], is_unfit: impl Fn(usize, char) -> bool) -> Strin
 /// In any other text they are ordinary characters.
 fn without_stand_ins(text: &str, write: impl Fn(&[u8]) -> Option<String>) -> Cow<'_, [u8]> {
     let unchanged = Cow::Borrowed(text.as_bytes());
-    if !text.contains(|c| stands_for(c).is_some()) {
+    if !has_stand_ins(text) {
         return unchanged;
     }
     let mut bytes = Vec::with_capacity(text.len());
@@ -254,7 +258,7 @@ pub fn shortened(name: &str) -> String {
 
 /// Applies [`real`] to each part of a path.
 pub fn real_path(path: &str) -> Cow<'_, [u8]> {
-    if !path.contains(|c| stands_for(c).is_some()) {
+    if !has_stand_ins(path) {
         return Cow::Borrowed(path.as_bytes());
     }
     let parts: Vec<Cow<'_, [u8]>> = path.split('/').map(real).collect();
@@ -270,10 +274,12 @@ fn is_mark(c: char) -> bool {
     )
 }
 
+#[inline]
 fn check_char(c: char) -> Result<(), BadFileName> {
     match c {
         '/' => Err(BadFileName::Slash),
         '\\' => Err(BadFileName::Backslash),
+        ' '..='~' => Ok(()),
         '\0' => Err(BadFileName::Nul),
         c if c.is_control() => Err(BadFileName::Control(c)),
         c if is_bidi_control(c) => Err(BadFileName::Reordering(c)),
@@ -304,6 +310,10 @@ fn is_invisible(c: char) -> bool {
 /// Whether Windows opens a device by this name in every folder. Windows looks only at the part before the first dot,
 /// without spaces at its end.
 fn is_device(part: &str) -> bool {
+    // A scan asks about every name, and few begin like a device.
+    if !part.bytes().next().is_some_and(|first| b"ACLNP".contains(&first.to_ascii_uppercase())) {
+        return false;
+    }
     let stem = part.split('.').next().unwrap_or(part).trim_end_matches(' ');
     let plain = ["CON", "PRN", "AUX", "NUL", "CONIN$", "CONOUT$"];
     if plain.iter().any(|device| stem.eq_ignore_ascii_case(device)) {

@@ -1,5 +1,6 @@
 //! Lists what this device has of a folder, and does the disk's tasks for browsing.
 
+use std::collections::HashMap;
 use std::io;
 
 use kith_base::wire::bounded::List;
@@ -11,7 +12,7 @@ use kith_folders::browsing::{DiskResult, DiskTask};
 use kith_folders::entry::Content;
 use kith_folders::event::FileState;
 use kith_folders::filter::{Filter, Selection};
-use kith_folders::index::{FolderPath, Row, above, is_within};
+use kith_folders::index::{FolderPath, Row, above, fnv1a, is_within};
 use kith_folders::layout::Part;
 use kith_mesh::NodeId;
 use kith_os::{FileType, Meta};
@@ -146,21 +147,28 @@ fn has_log(place: &Place, path: &str, meta: &Meta) -> io::Result<bool> {
 fn add_local(root: &Root, query: &ListQuery, lister: &mut Lister) -> io::Result<()> {
     let (site, filter, top) = (root.site, &root.conditions.filter, &*query.path);
     let is_near = |path: &str| query.search.is_empty() && (path == top || split(path).0 == top);
+    // The contents of the items, by the hashes of their paths and by their stamps.
+    let mut contents = HashMap::new();
     visit(site, top, |path, row| {
-        if row.kind().is_live() && !is_near(path) && !filter.selection.excludes(path) {
+        if is_near(path) {
+            let key = row.stamp.map(|stamp| (fnv1a(path.bytes()), stamp));
+            contents.extend(key.zip(row.kind().content()));
+        } else if row.kind().is_live() && !filter.selection.excludes(path) {
             let modified_ns =
                 row.local_change.as_ref().map_or(row.entry.modified_ns, |s| s.modified_ns);
             lister.add(path, row.kind().into(), row.kind().bytes(), modified_ns);
         }
     })?;
     let mut add = |path: &str, meta: &Meta| {
-        let shape = match meta.kind {
-            FileType::Directory => Shape::Directory,
-            FileType::Link => Shape::Link,
+        let (shape, bytes) = match meta.kind {
+            FileType::Directory => (Shape::Directory, 0),
+            FileType::Link => (Shape::Link, 0),
             FileType::Special => return Ok(()),
-            FileType::File => Shape::File(None),
+            FileType::File => match contents.get(&(fnv1a(path.bytes()), stamp(meta))) {
+                Some(content) => (Shape::File(Some(content.hash)), content.bytes),
+                None => (Shape::File(None), meta.bytes),
+            },
         };
-        let bytes = if meta.is_file() { meta.bytes } else { 0 };
         lister.add(path, shape, bytes, meta.modified_ns());
         Ok(())
     };

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use data_encoding::HEXLOWER;
 use kith_base::text::typed::folded;
 use kith_base::wire::bounded::{List, Text};
 use kith_mesh::NodeId;
@@ -47,7 +48,7 @@ type Key = String;
 const RANK_DIGITS: usize = 16;
 
 fn key(rank: u64, path: &str) -> Key {
-    format!("{rank:0RANK_DIGITS$x}{}\0{path}", folded(path))
+    [&HEXLOWER.encode(&rank.to_be_bytes()), &folded(path), "\0", path].concat()
 }
 
 fn position(key: &str) -> ListingPosition {
@@ -362,7 +363,7 @@ pub fn merge(
 ) -> Listing {
     let after = query.start();
     let mut listing = Listing { here: own.total, ..Listing::default() };
-    let mut items: BTreeMap<String, ListedItem> = BTreeMap::new();
+    let mut items: BTreeMap<Text<PATH_BYTES_MAX>, ListedItem> = BTreeMap::new();
     // Beyond this, the items of some device are unknown.
     let mut end: Option<Key> = None;
     for (id, page) in
@@ -371,14 +372,17 @@ pub fn merge(
         listing.total.widen(page.total);
         listing.exists |= page.exists;
         let mut valid = page.items.into_vec();
+        let mut last = None;
         valid.retain(|item| {
-            check_path(&item.path).is_ok()
+            let key = Some(query.key(item));
+            let is_valid = check_path(&item.path).is_ok()
                 && is_within(&item.path, &query.path)
                 && item.content().is_none_or(|content| content.is_valid())
-                && Some(query.key(item)) > after
+                && key > after;
+            last = last.take().max(key.filter(|_| is_valid));
+            is_valid
         });
-        let last = valid.iter().map(|item| query.key(item)).max().filter(|_| page.more);
-        end = end.into_iter().chain(last).min();
+        end = end.into_iter().chain(last.filter(|_| page.more)).min();
         for item in valid.into_iter().filter(|item| id.is_none() || !is_hidden(item)) {
             let here = id.is_none().then_some(item.extent);
             let new = || ListedItem {
@@ -387,7 +391,7 @@ pub fn merge(
                 held: Extent::default(),
                 holders: Vec::new(),
             };
-            let known = items.entry(item.path.to_string()).or_insert_with(new);
+            let known = items.entry(item.path.clone()).or_insert_with(new);
             let is_indexed = known.here.is_some() && known.item.content().is_some();
             if known.item.is_like(&item) && item.shape == Shape::Directory {
                 known.item.extent.widen(item.extent);
