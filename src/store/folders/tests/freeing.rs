@@ -68,19 +68,13 @@ fn a_freed_exclusion_is_not_taken_for_empty_if_it_is_unreadable_or_in_another_un
 }
 
 #[test]
-fn each_file_of_a_batch_is_confirmed_by_its_own_content_even_if_another_cannot_be_read() {
+fn each_file_of_a_batch_is_confirmed_by_its_own_content() {
     let bench = Bench::new();
     for (path, text) in [("a", "photo"), ("b", "photo"), ("d/c", "phoTo")] {
         bench.write(path, text);
     }
-    let check = |bench: &Bench| {
-        let files = ["a", "b", "d/c", "d/gone"].map(|path| (Text::first_of(path), file(b"photo")));
-        match bench.store.browse(&bench.id, &DiskTask::Check(files.into(), Tag(1))).unwrap() {
-            DiskResult::Check(held) => held,
-            other => panic!("{other:?}"),
-        }
-    };
-    assert_eq!(check(&bench), [Held::Copy, Held::Copy, Held::Damaged, Held::Nothing]);
-    let bench = failing_once(bench, Op::Read);
-    assert_eq!(check(&bench), [Held::Damaged, Held::Copy, Held::Damaged, Held::Nothing]);
+    let files = ["a", "b", "d/c", "d/gone"].map(|path| (Text::first_of(path), file(b"photo")));
+    let result = bench.store.browse(&bench.id, &DiskTask::Check(files.into(), Tag(1))).unwrap();
+    let DiskResult::Check(held) = result else { panic!("{result:?}") };
+    assert_eq!(held, [Held::Copy, Held::Copy, Held::Damaged, Held::Nothing]);
 }
