@@ -434,12 +434,14 @@ impl Member {
         {
             frames.push(frame);
         }
+        let has_room = self.pending < PENDING_MAX;
+        let next_bulk = |outbox: &mut Outbox| {
+            (has_room || outbox.is_amid_moves()).then(|| outbox.next_bulk(outlook.index))?
+        };
         while !rules_only
             && self.sent.len() < window
-            && self.pending
-                < if self.outbox.is_amid_moves() { 2 * PENDING_MAX } else { PENDING_MAX }
-            && let Some(frame) =
-                self.next_entries(outlook, now, |outbox| outbox.next_bulk(outlook.index))
+            && self.pending < 2 * PENDING_MAX
+            && let Some(frame) = self.next_entries(outlook, now, next_bulk)
         {
             frames.push(frame);
         }
