@@ -7,6 +7,8 @@ use std::sync::Arc;
 
 use kith_os::{File, Meta, Open, is_disk_failure};
 use kith_pieces::event::{KnownFile, StoreOutcome};
+use kith_pieces::manifest::Manifest;
+use kith_pieces::sha256::Method;
 use kith_pieces::{Bitmap, FileId};
 
 use super::catalog::{FileOrigin, Loaded, Row};
@@ -22,6 +24,9 @@ use super::resume::{is_directory, is_whole};
 use super::zeros::bytes_without_zeros;
 use super::{Item, PieceStore, Rehashed, is_in_holding_area, known};
 use crate::unix_ms;
+
+/// The most that a copy reads at once, unless a single piece is larger.
+const BATCH_BYTES: u32 = 16 << 20;
 
 impl PieceStore {
     /// Copies a complete file to the target, and returns the path of the copy. Peers are still served from the
@@ -127,39 +132,57 @@ fn copy_pieces(
     progress: Progress,
 ) -> Result<(), FinishError> {
     let manifest = &loaded.manifest;
-    let (mut done, mut bytes) = (0, Vec::new());
-    // The next piece is often in the same file, so the file stays open.
-    let mut open: Option<(usize, File)> = None;
-    let missing = to.known().held;
-    for piece in missing.missing() {
+    let missing = Vec::from_iter(to.known().held.missing());
+    // Several pieces are hashed faster together than one by one.
+    let fitting = (BATCH_BYTES / manifest.piece_bytes).max(1) as usize;
+    let mut buffers = vec![Vec::new(); Method::best().at_once().min(fitting)];
+    let (mut done, mut open) = (0, None);
+    for batch in missing.chunks(buffers.len()) {
         if !progress(done, manifest.total_bytes()) {
             return Err(PrepareError::Stopped.into());
         }
-        let len = manifest.piece_len(piece);
-        bytes.resize(usize::try_from(len).expect("32 bits fit"), 0);
-        each_part(manifest.extents(piece, 0, len), &mut bytes, |extent, out| {
-            let path = &manifest.entries[extent.entry].path;
-            let disk = |source| FinishError::Disk { path: from.path(path), source };
-            let file = match open.take() {
-                Some((entry, file)) if entry == extent.entry => file,
-                _ => from.open(path, Open::Read).map_err(disk)?,
-            };
-            file.read_at(out, extent.offset).map_err(disk)?;
-            open = Some((extent.entry, file));
-            Ok::<_, FinishError>(())
-        })?;
-        match to.store(piece, &bytes) {
-            StoreOutcome::Good => {}
-            StoreOutcome::Mismatch => return Err(FinishError::Tampered(from.root.clone())),
-            StoreOutcome::Failed { why, full } => {
-                let kind = if full { ErrorKind::StorageFull } else { ErrorKind::Other };
-                let (path, source) = (to.path(), io::Error::new(kind, why));
-                return Err(FinishError::Disk { path, source });
+        let mut pieces = Vec::new();
+        for (piece, bytes) in batch.iter().zip(&mut buffers) {
+            read_piece(from, manifest, *piece, &mut open, bytes)?;
+            done += bytes.len() as u64;
+            pieces.push((to, *piece, &bytes[..]));
+        }
+        for outcome in Download::store_all(&pieces) {
+            match outcome {
+                StoreOutcome::Good => {}
+                StoreOutcome::Mismatch => return Err(FinishError::Tampered(from.root.clone())),
+                StoreOutcome::Failed { why, full } => {
+                    let kind = if full { ErrorKind::StorageFull } else { ErrorKind::Other };
+                    let (path, source) = (to.path(), io::Error::new(kind, why));
+                    return Err(FinishError::Disk { path, source });
+                }
             }
         }
-        done += u64::from(len);
     }
     Ok(())
+}
+
+/// `open`: the last file, with the number of its entry. The next piece is often in the same one.
+fn read_piece(
+    from: &Place,
+    manifest: &Manifest,
+    piece: u32,
+    open: &mut Option<(usize, File)>,
+    bytes: &mut Vec<u8>,
+) -> Result<(), FinishError> {
+    let len = manifest.piece_len(piece);
+    bytes.resize(usize::try_from(len).expect("32 bits fit"), 0);
+    each_part(manifest.extents(piece, 0, len), bytes, |extent, out| {
+        let path = &manifest.entries[extent.entry].path;
+        let disk = |source| FinishError::Disk { path: from.path(path), source };
+        let file = match open.take() {
+            Some((entry, file)) if entry == extent.entry => file,
+            _ => from.open(path, Open::Read).map_err(disk)?,
+        };
+        file.read_at(out, extent.offset).map_err(disk)?;
+        *open = Some((extent.entry, file));
+        Ok(())
+    })
 }
 
 /// Whether a copy has failed because its source is damaged, and not for a cause that may pass.

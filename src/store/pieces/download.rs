@@ -19,7 +19,6 @@ use kith_pieces::sha256::{self, Method};
 use kith_pieces::{Bitmap, FileId};
 use kith_text::size;
 use parking_lot::{Mutex, RwLock};
-use sha2::{Digest, Sha256};
 
 use super::catalog::Loaded;
 use super::layout::{DIFFERS, Layout, OutsidePart};
@@ -212,12 +211,13 @@ impl Download {
         self.item.row.root()
     }
 
-    /// Verifies a piece, then writes it. The piece is safe only after the next [`Download::commit`].
+    #[cfg(test)]
     pub fn store(&self, piece: u32, bytes: &[u8]) -> StoreOutcome {
-        self.write_if_right(piece, bytes, Sha256::digest(bytes).into())
+        Download::store_all(&[(self, piece, bytes)]).remove(0)
     }
 
-    /// Stores several pieces, which may belong to different downloads. This is faster than storing them one by one.
+    /// Verifies pieces, which may belong to different downloads, and writes them. They are safe only after the next
+    /// [`Download::commit`].
     pub fn store_all(pieces: &[(&Download, u32, &[u8])]) -> Vec<StoreOutcome> {
         let bytes: Vec<&[u8]> = pieces.iter().map(|(.., bytes)| *bytes).collect();
         let hashes = sha256::digests(Method::best(), &bytes);
