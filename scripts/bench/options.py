@@ -64,7 +64,7 @@ def parse() -> argparse.Namespace:
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     add = parser.add_argument
-    add("names", nargs="+", metavar="CASE", help="all (about 50 minutes), summary, features, or a case below")
+    add("names", nargs="+", metavar="CASE", help="all (over an hour), summary, features, or a case below")
     add("--baseline", type=executable, metavar="PATH", help="also measure this build of kith")
     add("--only", type=lambda text: text.split(","), default=[], metavar="SYSTEMS", help="such as kith,API,rsync")
     add("--rounds", type=positive_integer, metavar="N", help="rounds of each case (3 in the summary, otherwise 1)")
