@@ -16,7 +16,7 @@ use kith_pieces::deliveries::{
 };
 use kith_pieces::event::{DownloadError, Effect, Event};
 use kith_pieces::frame::PieceFrame;
-use kith_store::pieces::{FileInfo, PieceStore, Rehashed, Spool, is_in_holding_area};
+use kith_store::pieces::{FileInfo, PieceStore, Rehashed, Spool};
 use kith_store::unix_ms;
 use tokio::sync::oneshot;
 
@@ -72,7 +72,7 @@ pub(super) fn recall_deliveries(store: &PieceStore) -> (Deliveries, DeliveryWork
 fn is_downloaded(store: &PieceStore, peer: &NodeId, file: &FileId) -> bool {
     let audience = store.audience_of(file);
     store.is_whole(file)
-        && store.path_of(file).is_some_and(|path| !is_in_holding_area(file, &path))
+        && !store.is_held(file)
         && store.problem_of(file).is_empty()
         && audience.is_some_and(|audience| audience.is_public() || audience.sender() == Some(*peer))
 }

@@ -12,7 +12,7 @@ use kith_pieces::event::TransferId;
 use kith_pieces::rows::{Bottleneck, FileRow, ReceiverRow, TransferPhase, TransferRow};
 use kith_pieces::ticket::{Hints, Ticket};
 use kith_pieces::{Audience, FileId};
-use kith_store::pieces::{FileInfo, FileOrigin, is_in_holding_area};
+use kith_store::pieces::{FileInfo, FileOrigin};
 
 use super::super::messages::{AudienceMember, File, PiecesView, Receiver, Transfer};
 use super::{Exchange, SHOW_EVERY};
@@ -119,7 +119,7 @@ impl Exchange {
         list_uploads_once(&mut transfers);
         self.report_transfers(&transfers, ctx);
         self.report_holds(&holds, ctx);
-        let few = self.files.shown.len() <= FEW;
+        let few = self.place.store.count() <= FEW;
         let since = self.files.at.map_or(FILES_OLD, |at| now.since(at));
         self.files.moved |= self.core.file_rows_changed();
         let changed = self.files.stale || self.files.moved;
@@ -181,14 +181,7 @@ impl Exchange {
                 receivers,
             }
         };
-        let mut files: Vec<File> = self
-            .place
-            .store
-            .rows()
-            .into_iter()
-            .filter(|info| !is_in_holding_area(&info.file, &info.path))
-            .map(shown)
-            .collect();
+        let mut files: Vec<File> = self.place.store.rows().into_iter().map(shown).collect();
         files.sort_by(|a, b| (&a.row.name, a.row.file).cmp(&(&b.row.name, b.row.file)));
         files
     }

@@ -5,9 +5,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use kith_os::{File, Meta, Open, is_disk_failure};
+use kith_os::{Meta, Open, is_disk_failure};
 use kith_pieces::event::{KnownFile, StoreOutcome};
-use kith_pieces::manifest::Manifest;
 use kith_pieces::sha256::Method;
 use kith_pieces::{Bitmap, FileId};
 
@@ -15,14 +14,14 @@ use super::catalog::{FileOrigin, Loaded, Row};
 use super::download::Download;
 use super::finish::FinishError;
 use super::free_name::identical;
-use super::hash::Progress;
+use super::hash::{Progress, Reader};
+use super::holding_area::is_in_holding_area;
 use super::layout::Layout;
 use super::place::Place;
 use super::prepare::{DownloadTarget, PrepareError, check_free, clear, make_root};
-use super::read::each_part;
 use super::resume::{is_directory, is_whole};
 use super::zeros::bytes_without_zeros;
-use super::{Item, PieceStore, Rehashed, is_in_holding_area, known};
+use super::{Item, PieceStore, Rehashed, known};
 use crate::unix_ms;
 
 /// The most that a copy reads at once, unless a single piece is larger.
@@ -53,7 +52,7 @@ impl PieceStore {
         let Some(loaded) = found else { return Ok(None) };
         let mut root = target.resolve(&loaded.manifest.name)?;
         let what = known(*file, &item.row);
-        let is_held = is_in_holding_area(file, &item.row.root());
+        let is_held = self.is_held(file);
         let (mut is_there, mut claim) = (false, None);
         if target.rename && !is_same(&root, &item.row.root()) {
             match identical(&root, &loaded, progress)? {
@@ -136,14 +135,17 @@ fn copy_pieces(
     // Several pieces are hashed faster together than one by one.
     let fitting = (BATCH_BYTES / manifest.piece_bytes).max(1) as usize;
     let mut buffers = vec![Vec::new(); Method::best().at_once().min(fitting)];
-    let (mut done, mut open) = (0, None);
+    let mut reader = Reader::new(from, manifest);
+    let mut done = 0;
     for batch in missing.chunks(buffers.len()) {
         if !progress(done, manifest.total_bytes()) {
             return Err(PrepareError::Stopped.into());
         }
         let mut pieces = Vec::new();
         for (piece, bytes) in batch.iter().zip(&mut buffers) {
-            read_piece(from, manifest, *piece, &mut open, bytes)?;
+            bytes.resize(manifest.piece_len(*piece) as usize, 0);
+            let read = reader.read(*piece, 0, bytes);
+            read.map_err(|(path, source)| FinishError::Disk { path, source })?;
             done += bytes.len() as u64;
             pieces.push((to, *piece, &bytes[..]));
         }
@@ -160,29 +162,6 @@ fn copy_pieces(
         }
     }
     Ok(())
-}
-
-/// `open`: the last file, with the number of its entry. The next piece is often in the same one.
-fn read_piece(
-    from: &Place,
-    manifest: &Manifest,
-    piece: u32,
-    open: &mut Option<(usize, File)>,
-    bytes: &mut Vec<u8>,
-) -> Result<(), FinishError> {
-    let len = manifest.piece_len(piece);
-    bytes.resize(usize::try_from(len).expect("32 bits fit"), 0);
-    each_part(manifest.extents(piece, 0, len), bytes, |extent, out| {
-        let path = &manifest.entries[extent.entry].path;
-        let disk = |source| FinishError::Disk { path: from.path(path), source };
-        let file = match open.take() {
-            Some((entry, file)) if entry == extent.entry => file,
-            _ => from.open(path, Open::Read).map_err(disk)?,
-        };
-        file.read_at(out, extent.offset).map_err(disk)?;
-        *open = Some((extent.entry, file));
-        Ok(())
-    })
 }
 
 /// Whether a copy has failed because its source is damaged, and not for a cause that may pass.

@@ -211,13 +211,8 @@ impl Download {
         self.item.row.root()
     }
 
-    #[cfg(test)]
-    pub fn store(&self, piece: u32, bytes: &[u8]) -> StoreOutcome {
-        Download::store_all(&[(self, piece, bytes)]).remove(0)
-    }
-
-    /// Verifies pieces, which may belong to different downloads, and writes them. They are safe only after the next
-    /// [`Download::commit`].
+    /// Verifies pieces, which may belong to different downloads, and writes them. They are safe
+    /// only after the next [`Download::commit`].
     pub fn store_all(pieces: &[(&Download, u32, &[u8])]) -> Vec<StoreOutcome> {
         let bytes: Vec<&[u8]> = pieces.iter().map(|(.., bytes)| *bytes).collect();
         let hashes = sha256::digests(Method::best(), &bytes);

@@ -53,8 +53,8 @@ pub(super) fn hash(
     let work = |watch: Option<Progress>| {
         // `progress` must be called at least once, even if the other thread takes all pieces.
         tell(watch, 0);
-        let mut reader = Reader { place, manifest, open: None };
-        let mut buffer = vec![0; at_once * READ_BYTES];
+        let mut reader = Reader::new(place, manifest);
+        let mut buffer = vec![0; at_once.min(pieces.len()) * READ_BYTES];
         let mut found: Vec<(usize, Result<[u8; 32], Failed>)> = Vec::new();
         while !over.load(Ordering::Relaxed) {
             let at = next.fetch_add(at_once, Ordering::Relaxed);
@@ -95,14 +95,19 @@ pub(super) fn hash(
     hashed
 }
 
-struct Reader<'a> {
+/// Reads the pieces of the content at a place.
+pub(super) struct Reader<'a> {
     place: &'a Place,
     manifest: &'a Manifest,
     /// The last file that was read. It stays open, because the next part is often in the same file.
     open: Option<(usize, File)>,
 }
 
-impl Reader<'_> {
+impl<'a> Reader<'a> {
+    pub fn new(place: &'a Place, manifest: &'a Manifest) -> Reader<'a> {
+        Reader { place, manifest, open: None }
+    }
+
     /// Hashes several pieces at the same time. The pieces are read in parts, so that long pieces need no more memory
     /// than short ones.
     fn hash(
@@ -133,7 +138,7 @@ impl Reader<'_> {
     }
 
     /// Fills `out` with a part of a piece.
-    fn read(&mut self, piece: u32, offset: u32, out: &mut [u8]) -> Result<(), Failed> {
+    pub fn read(&mut self, piece: u32, offset: u32, out: &mut [u8]) -> Result<(), Failed> {
         let bytes = u32::try_from(out.len()).expect("no longer than a piece");
         each_part(self.manifest.extents(piece, offset, bytes), out, |extent, out| {
             let path = &self.manifest.entries[extent.entry].path;

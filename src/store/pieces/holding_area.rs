@@ -23,7 +23,7 @@ use crate::unix_ms;
 const HOLDING_DIR: &str = "holding";
 
 /// Whether a path is the place of a file in the holding area, also of a state that was moved since.
-pub fn is_in_holding_area(file: &FileId, path: &Path) -> bool {
+pub(super) fn is_in_holding_area(file: &FileId, path: &Path) -> bool {
     path.parent().is_some_and(|dir| {
         dir.parent().is_some_and(|area| area.ends_with(HOLDING_DIR))
             && dir.ends_with(file.to_string())
@@ -78,12 +78,17 @@ impl PieceStore {
         Some(DownloadTarget { path, directory: true, force: true, rename: false })
     }
 
+    /// Whether the list has a file in the holding area, finished or not.
+    pub fn is_held(&self, file: &FileId) -> bool {
+        self.items().held().contains(file)
+    }
+
     /// What the list has of a file that a peer has sent. This does not read the disk.
     pub fn local_copy(&self, file: &FileId, from: &NodeId) -> LocalCopy {
         let Some(item) = self.item(file) else { return LocalCopy::Nothing };
         let row = &item.row;
         let is_theirs = row.audience.sender() == Some(*from);
-        if !is_in_holding_area(file, &row.root()) {
+        if !self.is_held(file) {
             let is_served = row.audience.recipients().is_none_or(|all| !all.is_empty());
             let is_sent_again = is_theirs && row.kind == FileOrigin::Downloaded && !is_served;
             return if is_sent_again { LocalCopy::Nothing } else { LocalCopy::Unrelated };
@@ -135,8 +140,7 @@ impl PieceStore {
             if let Some(file) = file.filter(|file| !keep.contains(file)) {
                 self.close_files(&file);
                 let is_fetch = self.item(&file).is_some_and(|item| !item.whole());
-                let is_copied_out = self.is_whole(&file)
-                    && self.path_of(&file).is_some_and(|path| !is_in_holding_area(&file, &path));
+                let is_copied_out = self.is_whole(&file) && !self.is_held(&file);
                 result = result.and(clear_away(
                     &area,
                     &dir,
@@ -145,9 +149,7 @@ impl PieceStore {
                 ));
             }
         }
-        let mut rows = self.rows();
-        rows.retain(|row| !keep.contains(&row.file) && is_in_holding_area(&row.file, &row.path));
-        let files = Vec::from_iter(rows.iter().map(|row| row.file));
+        let files = Vec::from_iter(self.items().held().difference(keep).copied());
         if !files.is_empty() {
             files.iter().for_each(|file| _ = self.take_item(file));
             self.0.catalog.remove(&files).map_err(io::Error::other)?;

@@ -1,4 +1,4 @@
-//! The files in the list, found by id, by path, or by size.
+//! The files in the list, found by id, by path, by size, or by state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -7,9 +7,10 @@ use std::sync::Arc;
 use kith_pieces::FileId;
 
 use super::Item;
+use super::holding_area::is_in_holding_area;
 
-/// The files in the list. Because of the indexes, the time to share a file does not depend on the number of shared
-/// files.
+/// The files in the list. Because of the indexes, the time to share or download a file does not
+/// depend on their number.
 #[derive(Debug, Default)]
 pub(super) struct Items {
     by_id: BTreeMap<FileId, Arc<Item>>,
@@ -17,6 +18,9 @@ pub(super) struct Items {
     by_root: BTreeMap<PathBuf, BTreeSet<FileId>>,
     /// The key is the size in bytes, and whether it is a directory.
     by_size: BTreeMap<(u64, bool), BTreeSet<FileId>>,
+    unfinished: BTreeSet<FileId>,
+    /// Those in the holding area, finished or not.
+    held: BTreeSet<FileId>,
 }
 
 impl Items {
@@ -38,6 +42,8 @@ impl Items {
         self.remove(&file);
         self.by_root.entry(item.row.root()).or_default().insert(file);
         self.by_size.entry((item.row.bytes, item.row.directory)).or_default().insert(file);
+        self.unfinished.extend((!item.whole()).then_some(file));
+        self.held.extend(is_in_holding_area(&file, &item.row.root()).then_some(file));
         self.by_id.insert(file, item);
     }
 
@@ -45,7 +51,19 @@ impl Items {
         let item = self.by_id.remove(file)?;
         unlist(&mut self.by_root, &item.row.root(), file);
         unlist(&mut self.by_size, &(item.row.bytes, item.row.directory), file);
+        self.unfinished.remove(file);
+        self.held.remove(file);
         Some(item)
+    }
+
+    /// The downloads that are not finished.
+    pub(super) fn unfinished(&self) -> impl Iterator<Item = (&FileId, &Arc<Item>)> {
+        self.of(Some(&self.unfinished))
+    }
+
+    /// The files in the holding area.
+    pub(super) fn held(&self) -> &BTreeSet<FileId> {
+        &self.held
     }
 
     /// The files at a path.

@@ -45,7 +45,6 @@ pub use download::{CommitError, Download};
 pub use finish::FinishError;
 pub use forget::ForgetError;
 pub use hash::Progress;
-pub use holding_area::is_in_holding_area;
 use kith_pieces::attributes::AttributesId;
 use kith_pieces::deliveries::{DeliveryKey, DeliveryRecord};
 use kith_pieces::event::KnownFile;
@@ -290,7 +289,7 @@ impl PieceStore {
             let row = &item.row;
             if row.kind == FileOrigin::Unfinished {
                 // The holding area decides for itself what to continue.
-                if self.0.catalog.stopped(file)? || is_in_holding_area(file, &row.root()) {
+                if self.0.catalog.stopped(file)? || self.is_held(file) {
                     continue;
                 }
                 unfinished.push(UnfinishedDownload {
@@ -315,9 +314,16 @@ impl PieceStore {
         *self.0.limits.lock() = limits;
     }
 
-    /// All files in the list, by id.
+    /// All files in the list but those of the holding area, by id.
     pub fn rows(&self) -> Vec<FileInfo> {
-        self.items().iter().map(|(file, item)| item.info(*file)).collect()
+        let items = self.items();
+        let shown = items.iter().filter(|(file, _)| !items.held().contains(file));
+        shown.map(|(file, item)| item.info(*file)).collect()
+    }
+
+    /// Number of files in the list, with those of the holding area.
+    pub fn count(&self) -> usize {
+        self.items().len()
     }
 
     pub fn info(&self, file: &FileId) -> Option<FileInfo> {

@@ -19,6 +19,7 @@ use super::catalog::{FileOrigin, Loaded, Row};
 use super::download::Download;
 use super::forget::remove;
 use super::free_name::identical;
+use super::holding_area::is_in_holding_area;
 use super::layout::{Existing, Layout};
 use super::place::{FileIdentity, Place, parent};
 use super::zeros::bytes_without_zeros;
@@ -399,6 +400,9 @@ impl PieceStore {
 
     fn check_quota(&self, file: &FileId, bytes: u64) -> Result<(), PrepareError> {
         let quota = self.0.limits.lock().quota_bytes;
+        if quota == 0 {
+            return Ok(());
+        }
         let counts = |(other, item): &(&FileId, &Arc<Item>)| {
             item.row.kind != FileOrigin::Shared && *other != file
         };
@@ -407,7 +411,7 @@ impl PieceStore {
             .iter()
             .filter(counts)
             .fold(0u64, |sum, (_, item)| sum.saturating_add(item.row.bytes));
-        match quota == 0 || taken.saturating_add(bytes) <= quota {
+        match taken.saturating_add(bytes) <= quota {
             true => Ok(()),
             false => Err(PrepareError::Quota { quota, taken, bytes }),
         }
@@ -422,8 +426,7 @@ impl PieceStore {
         need: u64,
     ) -> Result<(), PrepareError> {
         // A held file must leave room for the copy that the user gets.
-        let need =
-            if super::is_in_holding_area(file, root) { need.saturating_mul(2) } else { need };
+        let need = if is_in_holding_area(file, root) { need.saturating_mul(2) } else { need };
         let path = parent(root).to_owned();
         let space = match self.space(&path) {
             Ok(space) => space,
@@ -447,7 +450,7 @@ impl PieceStore {
         let here = disk(dir);
         let others: Vec<Arc<Download>> = {
             let items = self.items();
-            let others = items.iter().filter(|(other, _)| *other != file);
+            let others = items.unfinished().filter(|(other, _)| *other != file);
             others.filter_map(|(_, item)| item.running()).collect()
         };
         let there = others.iter().filter(|other| disk(parent(&other.path())) == here);

@@ -76,11 +76,10 @@ impl PieceStore {
     /// `.part`.
     fn remove_if_forgotten(&self, part: &Place, identity: &FileIdentity) {
         let _adding = self.0.adding.lock();
-        let others =
-            |(other, now): (&FileId, &Arc<Item>)| !now.whole() && now.row.part(other) == *part;
+        let others = |(other, now): (&FileId, &Arc<Item>)| now.row.part(other) == *part;
         let still =
             Meta::of_path(&part.root).is_ok_and(|m| identity.is_same_file(&FileIdentity::of(&m)));
-        if !still || self.items().iter().any(others) {
+        if !still || self.items().unfinished().any(others) {
             return;
         }
         if let Err(e) = remove(part) {

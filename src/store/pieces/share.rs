@@ -216,9 +216,7 @@ impl PieceStore {
         let old = self.item(&file);
         let mut row = Row::new(&loaded, path, FileOrigin::Shared, false, unix_ms());
         match &old {
-            Some(old)
-                if super::is_in_holding_area(&file, &old.row.root()) && old.running().is_none() => {
-            }
+            Some(old) if self.is_held(&file) && old.running().is_none() => {}
             Some(old) if !old.whole() => return Err(ShareError::Downloading(path.to_owned())),
             // If a finished download is shared from its own path, it still counts as a download.
             Some(old) if old.row.root() == path => row.kind = old.row.kind,
@@ -280,7 +278,7 @@ impl PieceStore {
 
     /// Checks that the list has room for one more file. The error is the number of files.
     pub(super) fn room_for_one(&self) -> Result<(), usize> {
-        let known = self.items().len();
+        let known = self.count();
         if known < self.0.limits.lock().files_max { Ok(()) } else { Err(known) }
     }
 
@@ -288,7 +286,7 @@ impl PieceStore {
     fn is_part(&self, path: &Path) -> bool {
         let items = self.items();
         path.extension().is_some_and(|e| e == "part")
-            && items.iter().any(|(file, item)| !item.whole() && item.row.part(file).root == path)
+            && items.unfinished().any(|(file, item)| item.row.part(file).root == path)
     }
 
     /// Checks a complete file that may have changed. It is hashed again if its stamps differ.

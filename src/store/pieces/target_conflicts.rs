@@ -15,6 +15,7 @@ use kith_pieces::manifest::Manifest;
 
 use super::catalog::{Loaded, Row, tagged};
 use super::forget::remove;
+use super::holding_area::is_in_holding_area;
 use super::place::Place;
 use super::prepare::PrepareError;
 use super::{Item, PieceStore};
@@ -25,10 +26,10 @@ impl PieceStore {
         let names = |file: &FileId, row: &Row| [row.root(), row.part(file).root];
         let ours = names(file, row);
         let meets = |(other, item): &(&FileId, &Arc<Item>)| {
-            let theirs = || names(other, &item.row);
-            *other != file && !item.whole() && theirs().iter().any(|name| ours.contains(name))
+            *other != file && names(other, &item.row).iter().any(|name| ours.contains(name))
         };
-        self.items().iter().filter(meets).map(|(other, item)| (*other, Arc::clone(item))).collect()
+        let items = self.items();
+        items.unfinished().filter(meets).map(|(other, item)| (*other, Arc::clone(item))).collect()
     }
 
     /// Fails if another unfinished download uses this path or `.part`.
@@ -148,8 +149,7 @@ impl PieceStore {
             Ok(there) if self.our_part(file, &part, &there)?.is_some() => {
                 match self.move_part(file, &part, &row.part(file)) {
                     // The user has not chosen that disk, so the download begins again.
-                    Err(PrepareError::Elsewhere(_))
-                        if super::is_in_holding_area(file, &part.root) => {}
+                    Err(PrepareError::Elsewhere(_)) if is_in_holding_area(file, &part.root) => {}
                     moved => moved?,
                 }
             }

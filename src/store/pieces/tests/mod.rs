@@ -30,6 +30,12 @@ pub(super) struct Play {
     pub store: PieceStore,
 }
 
+impl Download {
+    pub(in crate::pieces) fn store(&self, piece: u32, bytes: &[u8]) -> StoreOutcome {
+        Download::store_all(&[(self, piece, bytes)]).remove(0)
+    }
+}
+
 pub(super) fn always(_: u64, _: u64) -> bool {
     true
 }
