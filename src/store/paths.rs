@@ -3,7 +3,7 @@
 use std::path::{MAIN_SEPARATOR, MAIN_SEPARATOR_STR, Path, PathBuf};
 
 use kith_os::{name, path_bytes, path_from};
-use kith_pieces::names::{BadFileName, portable, portable_path, real, real_path};
+use kith_pieces::names::{BadFileName, portable_parts, portable_path, real, real_path};
 
 /// The local path of a path in a folder or manifest. It is never outside of `root`.
 pub fn below(root: &Path, path: &str) -> PathBuf {
@@ -22,15 +22,7 @@ pub fn check_creatable(path: &str) -> Result<(), name::Unsupported> {
 
 /// A local path as text. Bytes that are not UTF-8 are encoded as in manifests.
 pub fn to_text(path: &Path) -> Result<String, BadFileName> {
-    let bytes = path_bytes(path);
-    let mut text = String::with_capacity(bytes.len());
-    for (at, part) in bytes.split(|byte| char::from(*byte) == MAIN_SEPARATOR).enumerate() {
-        text.extend((at > 0).then_some(MAIN_SEPARATOR));
-        if !part.is_empty() {
-            text += &portable(part)?;
-        }
-    }
-    Ok(text)
+    portable_parts(path_bytes(path), MAIN_SEPARATOR)
 }
 
 /// Converts a path to text for clients. A path that [`to_text`] refuses is shown as well as possible.

@@ -26,8 +26,8 @@ use super::outbox::{FRESH_MAX, Outbox};
 const WINDOW: usize = 6;
 /// Number of further messages for fresh changes, so that they need not wait for the bulk.
 const FRESH_WINDOW: usize = 4;
-/// No bulk is sent while the member has this many of our entries to apply. Fresh changes, and the rest of a group of
-/// moves, wait only at twice as many. Each takes memory there.
+/// No bulk is sent while the member has this many of our entries to apply. Fresh changes, and the
+/// rest of a group of moves, wait only at twice as many. Each takes memory there.
 const PENDING_MAX: usize = 16_384;
 /// Once the entries in a message have this many bytes, no more entries are added.
 const BATCH_BYTES: usize = 32 * 1024;

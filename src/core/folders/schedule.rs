@@ -231,16 +231,20 @@ impl Schedule {
         self.running.insert(number, Running { scope, begun: now });
     }
 
+    /// When the next full scan, or check of the mapped files, may begin.
+    fn full_or_mapped_at(&self) -> Option<Time> {
+        let at = self.full_at.min(self.mapped_at);
+        let must_wait = self.is_full_running() || at == self.full_at && self.follows_paths();
+        (!must_wait).then_some(at)
+    }
+
     fn next_full(&mut self, now: Time) -> Option<Scope> {
-        if self.is_full_running() || now < self.full_at.min(self.mapped_at) {
-            return None;
-        }
-        if now >= self.full_at && self.follows_paths() {
+        if self.full_or_mapped_at().is_none_or(|at| now < at) {
             return None;
         }
         // All folders are checked at the same times, so that they share one wake-up.
         self.mapped_at = now.next_multiple_of(MAPPED_EVERY);
-        if now < self.full_at {
+        if now < self.full_at || self.follows_paths() {
             return Some(Scope::Mapped);
         }
         self.full_at = now + SCAN_EVERY;
@@ -541,8 +545,7 @@ impl Schedule {
     }
 
     pub fn next_wake(&self) -> Option<Time> {
-        let is_free = !self.is_full_running() && !self.follows_paths();
-        let full = is_free.then_some(self.full_at.min(self.mapped_at));
+        let full = self.full_or_mapped_at();
         let paths = self
             .paths_at
             .into_iter()

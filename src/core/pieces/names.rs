@@ -245,10 +245,19 @@ pub fn real_target(text: &str) -> Cow<'_, [u8]> {
 /// # Errors
 /// The error of the first part that [`portable`] refuses.
 pub fn portable_path(path: &[u8]) -> Result<String, BadFileName> {
-    let part = |part: &[u8]| if part.is_empty() { Ok(String::new()) } else { portable(part) };
-    let parts: Result<Vec<String>, BadFileName> =
-        path.split(|byte| *byte == b'/').map(part).collect();
-    parts.map(|parts| parts.join("/"))
+    portable_parts(path, '/')
+}
+
+/// The same for a path with another separator, which must be ASCII.
+pub fn portable_parts(path: &[u8], separator: char) -> Result<String, BadFileName> {
+    let mut text = String::with_capacity(path.len());
+    for (at, part) in path.split(|byte| char::from(*byte) == separator).enumerate() {
+        text.extend((at > 0).then_some(separator));
+        if !part.is_empty() {
+            text += &portable(part)?;
+        }
+    }
+    Ok(text)
 }
 
 /// A name, cut off after [`PATH_BYTES_MAX`] bytes if it is longer.
@@ -307,22 +316,29 @@ fn is_invisible(c: char) -> bool {
         | '\u{ffff}' | '\u{1d173}'..='\u{1d17a}' | '\u{e0000}'..='\u{e00ff}' | '\u{e01f0}'..='\u{e0fff}')
 }
 
+/// The devices of Windows: the first three letters of their names, and what may follow.
+const DEVICES: [(&str, &[&str]); 6] = {
+    const PORTS: &[&str] = &["1", "2", "3", "4", "5", "6", "7", "8", "9", "¹", "²", "³"];
+    [
+        ("CON", &["", "IN$", "OUT$"]),
+        ("PRN", &[""]),
+        ("AUX", &[""]),
+        ("NUL", &[""]),
+        ("COM", PORTS),
+        ("LPT", PORTS),
+    ]
+};
+
 /// Whether Windows opens a device by this name in every folder. Windows looks only at the part before the first dot,
 /// without spaces at its end.
 fn is_device(part: &str) -> bool {
-    // A scan asks about every name, and few begin like a device.
-    if !part.bytes().next().is_some_and(|first| b"ACLNP".contains(&first.to_ascii_uppercase())) {
-        return false;
-    }
-    let stem = part.split('.').next().unwrap_or(part).trim_end_matches(' ');
-    let plain = ["CON", "PRN", "AUX", "NUL", "CONIN$", "CONOUT$"];
-    if plain.iter().any(|device| stem.eq_ignore_ascii_case(device)) {
-        return true;
-    }
-    let Some((port, number)) = stem.get(..3).zip(stem.get(3..)) else { return false };
-    let mut digits = number.chars();
-    let one = matches!(digits.next(), Some('1'..='9' | '¹' | '²' | '³')) && digits.next().is_none();
-    one && ["COM", "LPT"].iter().any(|device| port.eq_ignore_ascii_case(device))
+    // A scan asks about every name, so the first three bytes rule out nearly all.
+    let Some((start, rest)) = part.split_at_checked(3) else { return false };
+    let ending = || rest.split('.').next().unwrap_or(rest).trim_end_matches(' ');
+    DEVICES.iter().any(|(name, endings)| {
+        start.eq_ignore_ascii_case(name)
+            && endings.iter().any(|one| ending().eq_ignore_ascii_case(one))
+    })
 }
 
 /// Where the extension of a name begins; `.tar.gz` is one extension. The length of the name if it has none.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 use std::time::Instant;
 
 use kith_folders::browsing::{
@@ -113,10 +114,14 @@ pub(super) fn check(root: &Root, files: &[NamedKind], tag: Tag) -> io::Result<Ve
     Ok(checked.collect())
 }
 
+/// An ignored file counts as absent: it is no copy of what a member has.
+fn locate_shared(root: &Root, path: &str) -> io::Result<Option<(Arc<Place>, Meta)>> {
+    Ok(root.locate(path)?.filter(|_| !root.conditions.filter.ignores(path, false)))
+}
+
 /// Makes sure that a file is on the disk, and begins to read it from there. Returns its stamp.
 fn reload(root: &Root, path: &str, is_synced: impl Fn(&Meta) -> bool) -> io::Result<Option<Stamp>> {
-    let found = root.locate(path)?.filter(|_| !root.conditions.filter.ignores(path, false));
-    let Some((place, meta)) = found else { return Ok(None) };
+    let Some((place, meta)) = locate_shared(root, path)? else { return Ok(None) };
     let file = meta.is_file().then(|| place.dir.open_file(&real(split(path).1))).transpose()?;
     if !is_synced(&meta) || place.submounted {
         file.iter().try_for_each(|file| file.sync_read_only())?;
@@ -135,8 +140,7 @@ fn check_one(
     reloaded: Option<Stamp>,
     tag: Tag,
 ) -> io::Result<Held> {
-    let found = root.locate(path)?.filter(|_| !root.conditions.filter.ignores(path, false));
-    let Some((place, meta)) = found else {
+    let Some((place, meta)) = locate_shared(root, path)? else {
         return Ok(if packed::has(root.site, path, kind)? { Held::Copy } else { Held::Nothing });
     };
     if has_tag(&place, tag)? {

@@ -372,17 +372,15 @@ pub fn merge(
         listing.total.widen(page.total);
         listing.exists |= page.exists;
         let mut valid = page.items.into_vec();
-        let mut last = None;
         valid.retain(|item| {
-            let key = Some(query.key(item));
-            let is_valid = check_path(&item.path).is_ok()
+            check_path(&item.path).is_ok()
                 && is_within(&item.path, &query.path)
                 && item.content().is_none_or(|content| content.is_valid())
-                && key > after;
-            last = last.take().max(key.filter(|_| is_valid));
-            is_valid
+                && after.as_ref().is_none_or(|after| query.key(item) > *after)
         });
-        end = end.into_iter().chain(last.filter(|_| page.more)).min();
+        if page.more {
+            end = end.into_iter().chain(valid.iter().map(|item| query.key(item)).max()).min();
+        }
         for item in valid.into_iter().filter(|item| id.is_none() || !is_hidden(item)) {
             let here = id.is_none().then_some(item.extent);
             let new = || ListedItem {

@@ -6,6 +6,7 @@ use std::ops::Bound;
 use serde::{Deserialize, Serialize};
 
 use crate::index::Index;
+use crate::packed::PackedItem;
 
 /// Beyond either of these limits, neighbouring ranges are merged.
 pub(super) const RANGES_MAX: usize = 256;
@@ -58,16 +59,20 @@ impl PathRanges {
         self.0.iter().map(|range| (&*range.start, &*range.end))
     }
 
-    /// Number of published files in the set. During a first sync it has nearly all, and every status
-    /// asks. So the others are counted alongside, and the count that ends first decides.
+    /// The published files in the set.
+    pub fn files<'a>(&'a self, index: &'a Index) -> impl Iterator<Item = PackedItem<'a>> {
+        self.bounds().flat_map(|range| index.files_between(range))
+    }
+
+    /// Their number. During a first sync the set has nearly all, and every status asks. So the
+    /// others are counted alongside, and the count that ends first decides.
     pub fn count_files(&self, index: &Index) -> u64 {
         let last = end_of_all();
         let ends = once("").chain(self.bounds().map(|(_, end)| end));
         let starts = self.bounds().map(|(start, _)| start).chain([&*last]);
-        let inside = self.bounds().flat_map(|range| index.files_between(range));
         let mut outside = ends.zip(starts).flat_map(|gap| index.files_between(gap));
         let (mut count, mut others) = (0, 0);
-        for _ in inside {
+        for _ in self.files(index) {
             count += 1;
             if count > HEAD_START {
                 if outside.next().is_none() {
@@ -258,7 +263,7 @@ mod tests {
     }
 
     fn files(set: &PathRanges, index: &Index) -> BTreeSet<String> {
-        set.bounds().flat_map(|range| index.files_between(range)).map(|item| item.path()).collect()
+        set.files(index).map(|item| item.path()).collect()
     }
 
     #[test]

@@ -39,8 +39,8 @@ pub(crate) fn or_plain_sync(_: &File, synced: io::Result<()>) -> io::Result<()> 
 
 pub(crate) fn drop_cached(file: &File) {
     drop_clean(file);
-    // Pages that are being written cannot be dropped. This sync waits for them. Its result does not matter,
-    // because later reads show what is on the disk.
+    // Pages that are being written cannot be dropped. This sync waits for them. Its result does
+    // not matter, because later reads show what is on the disk.
     let _ = file.sync_data();
     drop_clean(file);
 }

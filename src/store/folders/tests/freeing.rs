@@ -1,5 +1,7 @@
 //! Confirming copies, and what earlier runs and versions leave behind when they free files.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use kith_folders::browsing::{DiskResult, DiskTask, Held, Tag};
 use kith_folders::safety::Safety;
 use kith_os::Op;
@@ -77,4 +79,26 @@ fn each_file_of_a_batch_is_confirmed_by_its_own_content() {
     let result = bench.store.browse(&bench.id, &DiskTask::Check(files.into(), Tag(1))).unwrap();
     let DiskResult::Check(held) = result else { panic!("{result:?}") };
     assert_eq!(held, [Held::Copy, Held::Copy, Held::Damaged, Held::Nothing]);
+}
+
+#[test]
+fn a_file_that_is_written_after_its_sync_is_not_confirmed() {
+    let bench = Bench::new();
+    bench.write("a", "photo");
+    bench.write("b", "photo");
+    let (first, syncs) = (bench.path("a"), Arc::new(AtomicI64::new(i64::MIN)));
+    let counter = syncs.clone();
+    // A program touches the first file during each sync.
+    let bench = bench.with_faults(Faults::when(move |op| {
+        if op == Op::Sync && counter.fetch_add(1, Ordering::Relaxed) >= 0 {
+            let later = UNIX_EPOCH + Duration::from_secs(counter.load(Ordering::Relaxed) as u64);
+            fs::File::options().write(true).open(&first).unwrap().set_modified(later).unwrap();
+        }
+        false
+    }));
+    syncs.store(0, Ordering::Relaxed);
+    let files = ["a", "b"].map(|path| (Text::first_of(path), file(b"photo")));
+    let result = bench.store.browse(&bench.id, &DiskTask::Check(files.into(), Tag(1))).unwrap();
+    let DiskResult::Check(held) = result else { panic!("{result:?}") };
+    assert_eq!(held, [Held::Nothing, Held::Copy]);
 }

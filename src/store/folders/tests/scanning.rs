@@ -265,3 +265,16 @@ fn packing_a_branch_is_no_change_and_a_damaged_pack_is_no_deletion() {
     assert_eq!(scan(&format!("{id} refs/he")), (None, false));
     assert_eq!(scan(""), (Some(None), true));
 }
+
+#[test]
+fn a_missing_directory_makes_only_its_own_files_missing() {
+    let bench = Bench::new();
+    for path in ["a/1", "a/2", "a/b/3", "ab/4", "c/5", "c/6"] {
+        bench.write(path, "one");
+    }
+    bench.index();
+    fs::remove_dir_all(bench.path("a")).unwrap();
+    fs::remove_file(bench.path("c/5")).unwrap();
+    let found = bench.scan();
+    assert_eq!(kinds(&found), ["a/1", "a/2", "a/b/3", "c/5"].map(|path| (path, None)));
+}

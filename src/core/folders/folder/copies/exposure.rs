@@ -115,7 +115,7 @@ impl ExposureMemo {
         folder: &FolderView,
     ) -> Safety {
         let ranges = self.only_here(witnesses, folder.index);
-        let files = ranges.bounds().flat_map(|range| folder.index.files_between(range));
+        let files = ranges.files(folder.index);
         // During a large transfer, a member says how many changes it lacks, but not which.
         let takers = row.members.iter().filter(|one| {
             witnesses.contains(&one.id) && !one.partial && one.differing == 0 && !row.receive_only

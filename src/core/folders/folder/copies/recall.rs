@@ -73,7 +73,7 @@ fn migrate(state: &FolderState, index: &Index, is_outdated: bool) -> CopiesMemo 
     };
     let mut add = |id: NodeId, heard_ms: u64, backlog: Option<(u64, u64)>, is_partial: bool| {
         let recent = LazyCell::new(|| changed_since(heard_ms, index));
-        let files = || recent.bounds().flat_map(|range| index.files_between(range)).count() as u64;
+        let files = || recent.count_files(index);
         let lacking = match backlog.filter(|_| !is_partial) {
             Some((0, changes)) if changes == state.changes && !is_outdated => PathRanges::default(),
             // The saved backlog of a replica includes what has changed while it was away.
