@@ -186,9 +186,9 @@ fn the_files_that_wait_for_a_hook_outlast_a_stop_and_their_commands_reach_the_da
 
     fs::write(path(&alice, "go"), "").unwrap();
     let alice = start_at(node("alice"), alice.home.clone());
-    wait_until("the other runs", || alice.json("hooks")["hooks"][0]["runs"] == 2);
+    wait_until("the other runs", || alice.json("hooks")["hooks"][0]["runs"] == 3);
     let sizes = recorded(&alice).into_iter().map(|event| event["file_bytes"].clone());
-    assert_eq!(Vec::from_iter(sizes), [1, 2, 3]);
+    assert_eq!(Vec::from_iter(sizes), [1, 1, 2, 3]);
 }
 
 #[test]

@@ -68,6 +68,7 @@ fn the_unit_is_one() {
         ("Restart", "on-failure"),
         // The exit status for invalid settings.
         ("RestartPreventExitStatus", "2"),
+        ("KillMode", "mixed"),
         // The number of restarts is not limited.
         ("StartLimitIntervalSec", "0"),
         ("ExecReload", "/bin/kill -HUP $MAINPID"),
@@ -106,6 +107,7 @@ fn system_a_users_unit_is_taken_by_a_users_systemd() {
         ("Type", "notify"),
         ("ExecStart", "/usr/bin/kith -p home"),
         ("RestartPreventExitStatus", "2"),
+        ("KillMode", "mixed"),
         ("WantedBy", "default.target"),
     ] {
         assert_eq!(value(USER_UNIT, key), expected, "{key}");

@@ -1,7 +1,6 @@
-//! Keeps the events of received files on disk until their hooks start.
+//! Keeps the events of received files on disk until their hooks have ended.
 //!
-//! Nothing repeats these events, so a stop must not lose them. An event is removed before its
-//! command starts, because a command that restarts kith would otherwise run at every start.
+//! Nothing repeats these events, so a stop must not lose them.
 //! The events of messages are not kept, because their text would outlast a deletion.
 
 use std::io;
@@ -18,8 +17,10 @@ use tokio::time::timeout;
 use super::hook_queue::{HookQueue, QueueKey};
 use super::{Event, EventKind};
 
-/// How long a hook waits for the removal of its event. It may be the one that reports a hung disk.
-const REMOVED_WITHIN: Duration = Duration::from_secs(5);
+/// How long a hook waits for its start to be noted. It may be the one that reports a hung disk.
+const NOTED_WITHIN: Duration = Duration::from_secs(5);
+/// How often a command is started for one event. One that restarts kith would otherwise never end.
+const STARTS_MAX: usize = 3;
 
 /// The default keeps nothing.
 #[derive(Default)]
@@ -73,21 +74,25 @@ impl Backlog {
         is_tried.then_some(key)
     }
 
-    /// Removes an event whose hook is about to start. After an error, the event is still stored.
-    pub fn take(&mut self, key: QueueKey) -> impl Future<Output = io::Result<()>> + use<> {
+    /// Notes that the hook of an event is about to start. An event whose starts are used up, or
+    /// cannot be counted, is removed now. After an error, it is still stored.
+    pub fn begin(&mut self, key: QueueKey) -> impl Future<Output = io::Result<()>> + use<> {
         let (tell, told) = oneshot::channel();
-        // The hook may have stopped waiting.
-        self.change(move |queue| _ = tell.send(queue.remove(key)));
+        self.change(move |queue| {
+            let may_repeat = queue.count_start(key).is_ok_and(|starts| starts < STARTS_MAX);
+            // The hook may have stopped waiting.
+            _ = tell.send(if may_repeat { Ok(()) } else { queue.remove(key) });
+        });
         async {
-            let Ok(Ok(removed)) = timeout(REMOVED_WITHIN, told).await else {
+            let Ok(Ok(noted)) = timeout(NOTED_WITHIN, told).await else {
                 log::warn!("the disk does not answer; a hook may run again at the next start");
                 return Ok(());
             };
-            removed
+            noted
         }
     }
 
-    /// Removes an event that no hook will get.
+    /// Removes an event whose hook has ended, or that no hook will get.
     pub fn discard(&mut self, key: QueueKey) {
         self.change(move |queue| {
             if let Err(error) = queue.remove(key) {

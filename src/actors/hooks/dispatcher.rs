@@ -24,7 +24,7 @@ use super::process::Process;
 use super::running::{Running, StopDelay};
 use super::sample::sample;
 use super::worker::{Gate, Task, Worker};
-use super::{Event, EventKind, NodeRef, Run};
+use super::{Event, EventKind, NodeRef, Run, RunOutcome};
 use crate::alarms::{Alarms, Topic};
 
 /// Maximum number of events that a subscriber may lag behind.
@@ -33,6 +33,8 @@ const LAG_MAX: usize = 1024;
 const PROBLEMS_NAMED: usize = 3;
 /// Maximum time for each step of [`Dispatcher::finish`].
 const GRACE: Duration = Duration::from_secs(1);
+/// The end of a command that got SIGTERM.
+const TERMINATED: RunOutcome = RunOutcome::Killed(15);
 
 #[derive(Clone, Debug)]
 pub struct HookStatus {
@@ -422,8 +424,8 @@ impl Dispatcher {
 
     async fn start_command(&self, id: u64, hook: &Hook, task: &Task) -> io::Result<Process> {
         if let Some(key) = task.stored {
-            let removed = self.state().backlog.take(key);
-            removed.await.map_err(|error| {
+            let noted = self.state().backlog.begin(key);
+            noted.await.map_err(|error| {
                 io::Error::other(format!("cannot remove its event from the disk: {error}"))
             })?;
         }
@@ -450,6 +452,11 @@ impl Dispatcher {
 
     fn record(&self, id: u64, task: &Task, run: &Run) {
         let mut state = self.state();
+        // A service manager may signal the command before the daemon knows of the stop.
+        let is_interrupted = state.running.has_interrupted() || run.outcome == TERMINATED;
+        if let Some(key) = task.stored.filter(|_| !is_interrupted) {
+            state.backlog.discard(key);
+        }
         // A command that the stop has ended is no failure.
         if !state.stopped
             && let Some(worker) = state.worker(id)

@@ -1,7 +1,7 @@
 //! The events that wait for a hook: `hook-queue/NUMBER-HOOK` in the state directory, as JSON.
 //!
-//! Nothing here is synced. An event must leave the queue in the instant before its command starts,
-//! and a crash during a sync would lose it.
+//! A line break follows the JSON for each time that the command has begun. Nothing here is synced,
+//! so that a slow disk holds up no hook.
 
 use std::fs;
 use std::io::{self, ErrorKind, Write};
@@ -60,6 +60,13 @@ impl HookQueue {
     /// Reads an event. Returns `None` if it is damaged, as it may be after a power failure.
     pub fn read<T: DeserializeOwned>(&self, key: QueueKey) -> io::Result<Option<T>> {
         Ok(serde_json::from_slice(&fs::read(self.path(key))?).ok())
+    }
+
+    /// Notes that the command of an event begins. Returns how often it has begun now.
+    pub fn count_start(&self, key: QueueKey) -> io::Result<usize> {
+        let path = self.path(key);
+        fs::File::options().append(true).open(&path)?.write_all(b"\n")?;
+        Ok(fs::read(path)?.iter().rev().take_while(|byte| **byte == b'\n').count())
     }
 
     /// Removes an event. This fails only if the event is still there.

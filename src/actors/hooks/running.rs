@@ -49,6 +49,11 @@ impl Running {
         async move { delays.closed().await }
     }
 
+    /// Whether the stop has signaled the commands.
+    pub fn has_interrupted(&self) -> bool {
+        matches!(self.phase, Phase::Terminated | Phase::Killed)
+    }
+
     pub fn add(&mut self, group: ProcessGroup, hook: String, event: Arc<Event>) {
         if self.phase == Phase::Killed {
             group.kill();

@@ -50,6 +50,8 @@ RestartPreventExitStatus=2
 WatchdogSec=30s
 TimeoutStartSec=2min
 TimeoutStopSec=15s
+# The daemon ends its hooks itself, after they have had a moment to finish.
+KillMode=mixed
 # A core dump would contain keys.
 LimitCORE=0
 

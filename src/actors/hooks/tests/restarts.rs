@@ -30,12 +30,18 @@ impl Bench {
         self.idle().await;
     }
 
-    /// Its slow hook is busy with file 1, and files 2 and 3 are stored for it.
+    /// Its slow hook is busy with file 1, and files 1 to 3 are stored for it.
     async fn busy(scripts: &[&str]) -> Bench {
         let bench = Bench::on_files(scripts);
         ["1", "2", "3"].into_iter().for_each(|name| bench.hooks.emit(file(name)));
-        until(|| bench.read("slow") == "1\n" && bench.stored() == 2).await;
+        until(|| bench.read("slow") == "1\n" && bench.stored() == 3).await;
         bench
+    }
+
+    /// Waits until the hooks have ended, and their events are removed.
+    async fn done(&self) {
+        self.idle().await;
+        until(|| self.stored() == 0).await;
     }
 
     fn queue(&self) -> HookQueue {
@@ -61,18 +67,41 @@ impl Bench {
 }
 
 #[actix::test]
-async fn each_hook_continues_in_order_after_the_last_event_that_it_began() {
+async fn each_hook_continues_in_order_after_the_last_event_that_it_finished() {
     let mut bench = Bench::busy(&[QUICK, SLOW]).await;
-    until(|| bench.read("quick") == "1\n2\n3\n").await;
+    // The events of the two hooks have alternate numbers.
+    let is_slow = |key: &QueueKey| key.number.is_multiple_of(2);
+    until(|| bench.queue().keys().unwrap().iter().all(is_slow)).await;
     for name in ["4", "5"] {
         let moved = Hook { name: "home.toml:9".into(), line: 9, ..on_file(SLOW) };
         let gate = bench.restart(vec![moved, on_file(QUICK)]);
         bench.hooks.emit(file(name));
         drop(gate);
-        bench.idle().await;
+        bench.done().await;
     }
-    assert_eq!([bench.read("slow"), bench.read("quick")], ["1\n2\n3\n4\n5\n"; 2]);
-    assert_eq!(bench.stored(), 0);
+    assert_eq!(bench.read("slow"), "1\n1\n2\n3\n4\n5\n");
+    assert_eq!(bench.read("quick"), "1\n2\n3\n4\n5\n");
+}
+
+#[actix::test]
+async fn a_command_that_is_interrupted_every_time_is_given_up() {
+    let endless = "echo $KITH_FILE_PATH >> slow; exec sleep 600";
+    let mut bench = Bench::busy(&[endless]).await;
+    for runs in ["1\n1\n", "1\n1\n1\n", "1\n1\n1\n2\n"] {
+        drop(bench.restart(vec![on_file(endless)]));
+        until(|| bench.read("slow") == runs).await;
+    }
+    bench.hooks.kill();
+}
+
+#[actix::test]
+async fn a_command_that_gets_sigterm_before_the_daemon_runs_again() {
+    let script = "[ -e go ] || kill $$; echo $KITH_FILE_PATH >> quick";
+    let mut bench = Bench::on_files(&[script]);
+    bench.receive("1").await;
+    drop(bench.restart(vec![on_file(script)]));
+    bench.done().await;
+    assert_eq!(bench.read("quick"), "1\n");
 }
 
 #[actix::test]
@@ -81,16 +110,16 @@ async fn files_that_come_during_a_stop_are_kept_but_the_text_of_a_message_is_not
         Hook { events: vec![EventKind::FileReceived, EventKind::MessageReceived], ..on_file(SLOW) };
     let mut bench = Bench::busy(&[SLOW]).await;
     drop(bench.restart(vec![both.clone()]));
-    bench.idle().await;
+    bench.done().await;
     bench.hooks.stop();
     bench.hooks.emit(message(b"secret"));
     bench.hooks.emit(file("4"));
     bench.hooks.clone().finish().await;
     until(|| bench.stored() > 0).await;
-    assert_eq!((bench.stored(), bench.read("slow").as_str()), (1, "1\n2\n3\n"));
+    assert_eq!((bench.stored(), bench.read("slow").as_str()), (1, "1\n1\n2\n3\n"));
     drop(bench.restart(vec![both]));
     bench.idle().await;
-    assert_eq!(bench.read("slow"), "1\n2\n3\n4\n");
+    assert_eq!(bench.read("slow"), "1\n1\n2\n3\n4\n");
 }
 
 #[actix::test]
@@ -116,7 +145,7 @@ async fn an_event_is_stored_before_it_is_ready_and_reaches_nobody_until_then() {
 async fn a_reload_that_removes_a_hook_discards_its_events_even_behind_a_gate() {
     let mut bench = Bench::busy(&[SLOW]).await;
     let gate = bench.restart(vec![on_file(SLOW)]);
-    until(|| bench.hooks.list()[0].queued == 1).await;
+    until(|| bench.hooks.list()[0].queued == 2).await;
     bench.hooks.configure(vec![on_file(QUICK)]);
     drop(gate);
     until(|| bench.stored() == 0).await;
@@ -139,7 +168,7 @@ async fn a_start_gives_no_event_to_another_command_or_past_a_new_filter() {
 async fn a_disabled_hook_gets_its_events_at_a_later_start() {
     let mut bench = Bench::busy(&[SLOW]).await;
     let disabled = Hook { disabled: Some("others can write to it".into()), ..on_file(SLOW) };
-    for (hook, runs) in [(disabled, "1\n"), (on_file(SLOW), "1\n2\n3\n")] {
+    for (hook, runs) in [(disabled, "1\n"), (on_file(SLOW), "1\n1\n2\n3\n")] {
         drop(bench.restart(vec![hook]));
         bench.idle().await;
         assert_eq!(bench.read("slow"), runs);
@@ -154,7 +183,8 @@ async fn a_hook_that_a_reload_enables_gets_the_files_that_waited() {
         bench.hooks.configure(vec![disabled.clone()]);
         bench.touch("go");
         bench.receive("4").await;
-        until(|| bench.stored() == 3).await;
+        let numbers = || Vec::from_iter(bench.queue().keys().unwrap().iter().map(|key| key.number));
+        until(|| numbers() == [2, 3, 4] && bench.stored() == 3).await;
         if restarts {
             drop(bench.restart(vec![disabled.clone()]));
         }
@@ -173,7 +203,8 @@ async fn a_reload_that_changes_a_filter_keeps_the_events_that_pass_it() {
     bench.hooks.configure(vec![Hook { nodes: vec!["bob".into()], ..on_file(SLOW) }]);
     bench.touch("go");
     bench.receive("4").await;
-    assert_eq!((bench.read("slow").as_str(), bench.stored()), ("1\n2\n3\n4\n", 0));
+    bench.done().await;
+    assert_eq!(bench.read("slow"), "1\n2\n3\n4\n");
 }
 
 #[actix::test]
@@ -211,8 +242,8 @@ async fn a_damaged_or_unreadable_event_does_not_hold_up_the_others() {
     bench.touch("hook-queue/.DS_Store");
     fs::create_dir(bench.dir.path().join(format!("hook-queue/0-{name:016x}"))).unwrap();
     drop(bench.restart(vec![on_file(SLOW)]));
-    bench.idle().await;
-    assert_eq!(bench.read("slow"), "1\n3\n");
+    bench.done().await;
+    assert_eq!(bench.read("slow"), "1\n2\n3\n");
     assert_eq!(bench.queue().keys().unwrap(), [QueueKey { number: 0, hook: name }]);
 }
 
@@ -228,12 +259,12 @@ async fn a_hook_runs_even_if_its_event_cannot_be_stored() {
 async fn an_event_that_cannot_be_removed_is_a_failure_instead_of_a_run_at_every_start() {
     let mut bench = Bench::busy(&[SLOW]).await;
     let gate = bench.restart(vec![on_file(SLOW)]);
-    let QueueKey { number, hook: name } = bench.queue().keys().unwrap()[1];
+    let QueueKey { number, hook: name } = bench.queue().keys().unwrap()[2];
     let path = bench.dir.path().join(format!("hook-queue/{number}-{name:016x}"));
     fs::remove_file(&path).and_then(|()| fs::create_dir(&path)).unwrap();
     drop(gate);
     bench.idle().await;
-    assert_eq!(bench.read("slow"), "1\n2\n");
+    assert_eq!(bench.read("slow"), "1\n1\n2\n");
     assert!(bench.alarm().contains("cannot remove its event"), "{}", bench.alarm());
 }
 
