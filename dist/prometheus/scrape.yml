@@ -1,5 +1,6 @@
-# How Prometheus reads the metrics of a kith daemon. The API listens on loopback only, so Prometheus (or its
-# agent: prometheus --enable-feature=agent, grafana-agent, vmagent) runs on the same machine and forwards the metrics.
+# How Prometheus reads the metrics of a kith daemon. The API listens on loopback only, so Prometheus runs on the
+# same machine. To forward the metrics with an agent (prometheus --agent, vmagent), replace rule_files, which an agent
+# refuses, with remote_write, and load alerts.yml on the server.
 #
 # Give the API a fixed port: control.listen = "127.0.0.1:9300" in the profile. By default it is a random free port,
 # written to control.addr in the state directory.

@@ -68,7 +68,8 @@ async fn http_connect(
     match read_status(stream).await? {
         200..=299 => Ok(()),
         403 => Err(ProxyError::Forbidden),
-        407 => Err(ProxyError::Authentication),
+        // Some proxies, such as tinyproxy, answer a wrong password with 401.
+        401 | 407 => Err(ProxyError::Authentication),
         status => Err(ProxyError::Status(status)),
     }
 }
@@ -169,6 +170,7 @@ mod tests {
     fn errors_give_the_cause_without_quoting_the_proxy() {
         for (scheme, response, cause) in [
             ("http", &b"HTTP/1.1 407 hunter2 is wrong\r\n\r\n"[..], "user name and password"),
+            ("http", b"HTTP/1.0 401 hunter2\r\n\r\n", "user name and password"),
             ("http", b"HTTP/1.1 403 hunter2\n\n", "port 443"),
             ("http", b"HTTP/1.1 502 hunter2\r\nA: b\r\n\r\nbody", "HTTP 502"),
             ("http", b"SSH-2.0-hunter2\r\n\r\n", "invalid response"),

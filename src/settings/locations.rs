@@ -106,7 +106,7 @@ impl DownloadDir {
     }
 }
 
-/// The download directory of a node whose settings name none: `Downloads` in the user's home.
+/// The download directory of a node whose settings name none: that of the user's desktop, or `~/Downloads`.
 ///
 /// A service or container uses `STATE-downloads` beside its state directory, if that was created for it. Otherwise
 /// the state directory is the only lasting place that it can write to.
@@ -117,12 +117,23 @@ pub fn default_download_dir(state: &Path, environment: &[(String, OsString)]) ->
         home.parent().is_some() && home.is_dir() && !home.starts_with(&state) && !in_service_state
     };
     if let Some(home) = places::home(environment).filter(is_personal) {
-        return home.join("Downloads");
+        return desktop_downloads(&home, environment).unwrap_or_else(|| home.join("Downloads"));
     }
     let mut name = state.file_name().unwrap_or_default().to_owned();
     name.push("-downloads");
     let beside = state.with_file_name(name);
     if beside.is_dir() { beside } else { state.join("received") }
+}
+
+/// The directory that `user-dirs.dirs` names, as in `XDG_DOWNLOAD_DIR="$HOME/Téléchargements"`. The
+/// home itself means that the user has disabled it.
+fn desktop_downloads(home: &Path, environment: &[(String, OsString)]) -> Option<PathBuf> {
+    let file = places::config_dir(environment)?.with_file_name("user-dirs.dirs");
+    let text = std::fs::read_to_string(file).ok()?;
+    let mut lines = text.lines().rev();
+    let value = lines.find_map(|line| line.trim().strip_circumfix("XDG_DOWNLOAD_DIR=\"", '"'))?;
+    let dir = value.strip_prefix("$HOME/").map_or_else(|| value.into(), |below| home.join(below));
+    (dir != home && dir.is_absolute() && dir.is_dir()).then_some(dir)
 }
 
 /// The canonical path of a directory, or its absolute path if the directory does not exist.
@@ -386,6 +397,27 @@ mod tests {
         assert_eq!(dir.path(), Some("/pieces".into()));
         dir.configure(&Settings::default());
         assert_eq!(dir.path(), Some("/default".into()));
+    }
+
+    #[test]
+    fn downloads_go_where_the_desktop_has_them() {
+        let home = tempfile::tempdir().unwrap();
+        let home = home.path();
+        for dir in [".config", "Téléchargements"] {
+            std::fs::create_dir(home.join(dir)).unwrap();
+        }
+        let environment = [(places::HOME_VARIABLE.into(), home.into())];
+        for (value, expected) in [
+            ("$HOME/Téléchargements", "Téléchargements"),
+            (&format!("{}/Téléchargements", home.display()), "Téléchargements"),
+            ("$HOME/", "Downloads"),
+            ("$HOME/deleted", "Downloads"),
+        ] {
+            let text = format!("# XDG_DOWNLOAD_DIR=\"/\"\nXDG_DOWNLOAD_DIR=\"{value}\"\r\n");
+            std::fs::write(home.join(".config/user-dirs.dirs"), text).unwrap();
+            let found = default_download_dir(&home.join("state"), &environment);
+            assert_eq!(found, home.join(expected), "{value}");
+        }
     }
 
     #[test]

@@ -5,7 +5,7 @@
 use std::ffi::{OsStr, OsString};
 use std::io;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use kith_api::op;
 use kith_mesh::NodeId;
@@ -19,6 +19,8 @@ use crate::cli::client::Client;
 use crate::cli::daemon;
 use crate::cli::error::{CliError, Exit};
 
+const INSTALL: &str = "install the OpenSSH client";
+
 /// Replaces this process with ssh. Returns only on failure.
 pub fn ssh(flags: &Flags, arguments: &[OsString]) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
@@ -27,7 +29,11 @@ pub fn ssh(flags: &Flags, arguments: &[OsString]) -> Result<(), CliError> {
     let program = std::env::current_exe().map_err(|error| unstarted(&error, ""))?;
     let kith = command_start(&program, flags);
     let mut line = SshLine::parse(arguments);
-    let proxy = match line.jumps.take().filter(|jumps| jumps != "none") {
+    let jumps = match line.jumps.take() {
+        Some(jumps) => Some(jumps),
+        None => configured_jumps(arguments)?,
+    };
+    let proxy = match jumps.filter(|jumps| jumps != "none") {
         Some(jumps) => through_jump_hosts(&kith, &jumps, line.config.as_deref()),
         None => {
             let find = |name: &str| client.call(&op::why(name)).ok().map(|device| device.id.0);
@@ -48,7 +54,16 @@ pub fn ssh(flags: &Flags, arguments: &[OsString]) -> Result<(), CliError> {
         .any(|word| word.as_encoded_bytes().starts_with(b"-"));
     ssh.args(needs_end.then_some("--")).args(line.destination).args(line.command);
     ssh.envs(flags.token.iter().map(|token| ("KITH_TOKEN", token)));
-    Err(unstarted(&replace_with(ssh), "install the OpenSSH client"))
+    Err(unstarted(&replace_with(ssh), INSTALL))
+}
+
+/// The `ProxyJump` that ssh would use, which our `ProxyCommand` overrides. For arguments that ssh
+/// refuses there is none, and the real run reports the mistake.
+fn configured_jumps(arguments: &[OsString]) -> Result<Option<String>, CliError> {
+    let printed = Command::new("ssh").arg("-G").args(arguments).stdin(Stdio::null()).output();
+    let settings = printed.map_err(|error| unstarted(&error, INSTALL))?.stdout;
+    let settings = String::from_utf8_lossy(&settings);
+    Ok(settings.lines().find_map(|line| line.strip_prefix("proxyjump ")).map(str::to_owned))
 }
 
 fn unstarted(error: &io::Error, remedy: &str) -> CliError {

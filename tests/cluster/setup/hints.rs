@@ -46,11 +46,12 @@ fn system_ssh_reaches_a_device_of_any_name_and_through_an_alias_or_a_jump() {
             ssh.join().unwrap();
         });
     };
-    desk.write("ssh.conf", "Host box\nHostName nas\n");
+    desk.write("ssh.conf", "Host box\nHostName nas\nHost scanner.invalid\nProxyJump me@nas\n");
     fs::set_permissions(desk.path("ssh.conf"), fs::Permissions::from_mode(0o600)).unwrap();
     nas.ok(&["offer", &service]);
     reaches("node ssh me@box");
     reaches("node ssh -J me@nas printer.invalid");
+    reaches("node ssh scanner.invalid");
     let id = nas.json("status")["id"].as_str().unwrap().to_owned();
     for name in ["living room", "kid's (old) pc", "pi@home", "-x", "büro"] {
         desk.ok(&["rename", &id, "--", name]);
