@@ -122,6 +122,7 @@ pub fn plan(
             // This is planned by `Undo`.
             Select::BeforeRemoval => Choice::Nothing,
             Select::Previous if is_file => previous(catalog, path, row),
+            Select::Previous if is_resolved(path, index) => Choice::Nothing,
             Select::Previous => deleted(candidates, row),
             Select::Id(id) if row.is_some_and(|row| row.seen().id() == id) => Choice::Current,
             Select::Id(id) => {
@@ -220,6 +221,13 @@ fn previous<'a>(catalog: &'a Catalog, path: &str, row: Option<&'a Row>) -> Choic
     let other = versions()
         .find(|candidate| row.is_none_or(|row| !row.kind().is_like(&candidate.record.seen.kind)));
     other.or_else(|| versions().next()).map_or(Choice::Nothing, Choice::Exact)
+}
+
+/// Whether a path is that of a conflict copy whose file is there. Deleting such a copy is how a
+/// conflict is resolved, so it returns only if it is named.
+fn is_resolved(path: &str, index: &Index) -> bool {
+    let winner = crate::winner_of(path).and_then(|winner| index.get(&winner));
+    winner.is_some_and(|row| row.kind().has_content())
 }
 
 /// The last version of a path, if it was deleted and not moved.
