@@ -39,7 +39,7 @@ mod ui;
 
 pub use common::context::{DaemonInfo, Drain};
 pub use common::{failure, resolve_node};
-pub use files::{pieces, resolve_file, tickets};
+pub use files::{attachments, pieces, resolve_file, send, tickets};
 pub use forwards::tunnel;
 pub use http::access::Token;
 pub use http::guard::REQUEST_TIMEOUT;

@@ -42,6 +42,10 @@ pub struct AskShout {
     /// A topic that hooks can select. It counts towards the length, and lets the text be empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic: Option<String>,
+    /// Only nodes with all these tags show it and run their hooks: `key=value`, or `key` for any
+    /// value. The others still pass it on. The tags count towards the length.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tags: Vec<String>,
 }
 
 /// Body of `POST letters`. It must have either `text` or `body_base64`, and that field must not be empty.
@@ -282,9 +286,6 @@ pub struct ShareBegun {
     /// The node that `to` names. Address the message with the ticket to this id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipient: Option<HexId>,
-    /// Whether that is an encrypted replica, which gets no file that is public.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub to_replica: bool,
     /// Why the recipient may not be the intended node; hostile text until escaped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,

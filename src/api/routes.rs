@@ -30,9 +30,9 @@ macro_rules! modules {
 }
 
 modules! {
-    events, files::browse, files::deliveries, files::pieces, files::save, files::tickets, files::uploads,
+    events, files::browse, files::deliveries, files::pieces, files::save, files::send, files::tickets, files::uploads,
     folders::conflicts, folders::control, folders::copies, folders::discarding, folders::files, folders::history, folders::leftovers,
-    folders::comparison, folders::content, folders::disks, folders::hosting, folders::listing, folders::replicas,
+    folders::comparison, folders::content, folders::disks, folders::hosting, folders::listing, folders::replicas, folders::resolving,
     files::spool, folders::ignore, folders::explanation, folders::freeing, folders::matching, folders::selection,
     folders::list, folders::membership, folders::offers, folders::roster, folders::sharing, folders::wait, forwards,
     health::routes,

@@ -555,6 +555,9 @@ pub enum Verb {
         /// Run the hooks for this topic on all online devices
         #[arg(long)]
         topic: Option<String>,
+        /// The devices that it is for.
+        #[command(flatten)]
+        only: TagSelection,
     },
     /// Connect to the device at an address
     #[command(after_help = help::CONNECT)]

@@ -31,8 +31,9 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
             format!("{}\n{}", change_node(client, op::ban, who, "banned")?, ban_is_local())
         }
         Verb::Unban { who } => change_node(client, op::unban, who, "unbanned")?,
-        Verb::Shout { text, topic } => {
-            let ask = AskShout { text: text.join(" "), topic: topic.clone() };
+        Verb::Shout { text, topic, only } => {
+            let ask =
+                AskShout { text: text.join(" "), topic: topic.clone(), tags: only.tags.clone() };
             let told = client.call(&op::shout(&ask))?;
             let plural = if told.links == 1 { "connection" } else { "connections" };
             let outlook = if told.confirmed {

@@ -1,8 +1,8 @@
 //! The verbs of `letters` that are about whole conversations.
 
-use kith_api::op;
 use kith_api::requests::{AskDelete, Came};
 use kith_api::shapes::Correspondence;
+use kith_api::{attachments, op};
 use kith_store::unix_ms;
 
 use super::args::{DeleteArgs, Flags, ReadArgs};
@@ -10,7 +10,6 @@ use super::client::Client;
 use super::error::CliError;
 use super::letters::{acknowledge, json, print_note};
 use super::receive::tell_of_files;
-use super::send::attachments;
 use super::terminal_style::{TerminalStyle, print, print_for_good, somebody_reads};
 use super::{daemon, table};
 

@@ -148,6 +148,11 @@ impl CliError {
         self
     }
 
+    /// Whether the daemon knows nothing of that name.
+    pub fn is_not_found(&self) -> bool {
+        self.code == Some(Code::NotFound)
+    }
+
     pub fn exit(&self) -> Exit {
         self.exit
     }

@@ -6,9 +6,11 @@ use std::io::{self, IsTerminal, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use kith_api::op;
+use kith_api::pieces::AHEAD;
 use kith_api::requests::{AskGet, AskShare, Begun, ShareBegun};
 use kith_api::shapes::{HexFile, Kind, Shaped, Transfer};
 use kith_os::{canonical, names_directory, shell};
@@ -31,9 +33,7 @@ use super::{daemon, interrupt, table};
 
 /// Maximum width of a path or a line, in columns.
 const LINE_COLUMNS_MAX: usize = 4096;
-/// Maximum number of transfers that a command has begun and not seen end. The daemon takes 64
-/// shares and copies at once for all clients, and remembers only the last 64 finished ones.
-pub(super) const AHEAD: usize = 32;
+const HASHING_SHOWN_EVERY: Duration = Duration::from_millis(250);
 
 /// `node share --json`
 #[derive(Serialize)]
@@ -154,16 +154,28 @@ pub(super) fn shared(done: Transfer) -> Result<ShareOutput, CliError> {
     }
 }
 
-/// Waits until a file or directory is shared.
-pub(super) fn until_shared(
+/// Shows the hashing of these paths, which the daemon has begun on its own, until `ended` wakes.
+pub(super) fn show_hashing(
     client: &Client,
-    begun: &ShareBegun,
-    follow: &Follow,
-) -> Result<Transfer, CliError> {
-    let awaited =
-        Awaited { transfer: begun.transfer, kind: Kind::Share, file: None, is_held: false };
-    let done = wait(client, &awaited, follow, &mut patient(None))?;
-    done.ok_or_else(|| unsaid("the daemon did not report whether the file is shared"))
+    paths: &[String],
+    shown: &mut ProgressDisplay,
+    ended: &Receiver<()>,
+) -> Result<(), CliError> {
+    let is_ours = |one: &&Transfer| {
+        one.kind == Kind::Share && !one.phase.is_over() && paths.contains(&one.path)
+    };
+    while ended.recv_timeout(HASHING_SHOWN_EVERY) == Err(RecvTimeoutError::Timeout) {
+        let transfers = client.call(&op::transfers())?.transfers;
+        transfers.iter().find(is_ours).into_iter().for_each(|running| shown.tell(running));
+    }
+    Ok(())
+}
+
+/// Says what a share has left out and replaced.
+pub(super) fn show_shared(done: &Transfer, shown: &mut ProgressDisplay) {
+    shown.tell(done);
+    show_notes(done, shown);
+    shown.note(&summary(done, false));
 }
 
 /// `node get TICKET`
@@ -363,19 +375,7 @@ fn wait(
     let last = until_over(client, awaited, patience, &mut shown);
     shown.end();
     let last = last?;
-    for line in &last.left_out {
-        shown.note(&format!("skipped: {}", escape_to(line, LINE_COLUMNS_MAX)));
-    }
-    for old in &last.replaced {
-        let old = old.0.short();
-        shown.note(&format!(
-            "the earlier version ({old}) is no longer shared; send the new ticket to anyone who has the old one"
-        ));
-    }
-    for liar in last.sources.iter().filter(|s| s.lies > 0) {
-        let who = liar.id.0.short();
-        shown.note(&format!("{who} sent corrupt pieces ({}), which were discarded", liar.lies));
-    }
+    show_notes(&last, &shown);
     let verb = if kind == Kind::Share { "share" } else { "download" };
     let what = match (last.name.as_str(), awaited.file) {
         ("", Some(file)) => format!("cannot {verb} file {}", file.short()),
@@ -403,6 +403,22 @@ fn wait(
             shown.note(&summary(&last, awaited.is_held));
             Ok(Some(last))
         }
+    }
+}
+
+fn show_notes(last: &Transfer, shown: &ProgressDisplay) {
+    for line in &last.left_out {
+        shown.note(&format!("skipped: {}", escape_to(line, LINE_COLUMNS_MAX)));
+    }
+    for old in &last.replaced {
+        let old = old.0.short();
+        shown.note(&format!(
+            "the earlier version ({old}) is no longer shared; send the new ticket to anyone who has the old one"
+        ));
+    }
+    for liar in last.sources.iter().filter(|s| s.lies > 0) {
+        let who = liar.id.0.short();
+        shown.note(&format!("{who} sent corrupt pieces ({}), which were discarded", liar.lies));
     }
 }
 

@@ -6,6 +6,8 @@ use kith_api::operation::Request;
 use kith_api::shapes::{Health, Status};
 use kith_health::Verdict;
 use kith_store::unix_ms;
+use kith_text::in_shell;
+use kith_text::program::KITH;
 use serde::de::DeserializeOwned;
 
 use super::args::StatusArgs;
@@ -13,7 +15,7 @@ use super::client::Client;
 use super::error::{CliError, Exit};
 use super::queries::{live, once};
 use super::terminal_style::TerminalStyle;
-use super::{summary, table};
+use super::{folders, summary, table};
 
 pub fn status(client: &Client, args: &StatusArgs, style: TerminalStyle) -> Result<(), CliError> {
     let Some(who) = &args.who else {
@@ -23,7 +25,16 @@ pub fn status(client: &Client, args: &StatusArgs, style: TerminalStyle) -> Resul
         return show(client, &op::status(), args, style, draw, |all| all.health == Health::Ok);
     };
     let draw = |health, now_ms, style| table::device_health(&health, now_ms, style);
-    show(client, &op::device_health(who), args, style, draw, is_well)
+    let shown = show(client, &op::device_health(who), args, style, draw, is_well);
+    shown.map_err(|error| if error.is_not_found() { or_folder(client, who, error) } else { error })
+}
+
+/// Leads to the status of a folder, if that is what the name means.
+fn or_folder(client: &Client, name: &str, error: CliError) -> CliError {
+    match folders::around(client, name) {
+        Ok(_) => error.trying(format!("for the folder: {KITH} folder status {}", in_shell(name))),
+        Err(_) => error,
+    }
 }
 
 fn is_well(health: &NetworkHealth) -> bool {

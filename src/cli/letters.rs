@@ -6,10 +6,10 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use kith_api::letters::TEXT_BYTES_MAX;
-use kith_api::op;
 use kith_api::pieces::WAIT_MS_MAX;
 use kith_api::requests::{AskAcknowledge, AskPush, Came};
 use kith_api::shapes::{Graph, HexId, Inbox, Letter, Pushed, Received, Shaped};
+use kith_api::{attachments, op};
 use kith_base::text::variant_name;
 use kith_mail::order::in_written_order;
 use kith_mail::rows::LetterState;
@@ -25,7 +25,7 @@ use super::error::{CliError, Exit};
 use super::notify::Notices;
 use super::queries::pretty;
 use super::receive::tell_of_files;
-use super::send::{attachments, recipients};
+use super::send::recipients;
 use super::terminal_style::{TerminalStyle, print, print_aside, print_for_good, somebody_reads};
 use super::{daemon, interrupt, table};
 

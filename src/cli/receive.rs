@@ -5,9 +5,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use kith_api::op;
+use kith_api::pieces::AHEAD;
 use kith_api::requests::{Begun, Came};
 use kith_api::shapes::{AskReceive, Deliveries, Delivery, HexFile, HexId, HexLetter, Transfer};
+use kith_api::{attachments, op};
 use kith_pieces::deliveries::DeliveryState;
 use kith_pieces::ticket::Ticket;
 use kith_text::program::KITH;
@@ -19,7 +20,6 @@ use super::args::{Flags, Follow, Progress, ReceiveArgs};
 use super::client::Client;
 use super::error::{CliError, Exit};
 use super::letters::{acknowledge, json, print_note};
-use super::send::attachments;
 use super::table::{self, Column, Table, sentence};
 use super::terminal_style::{TerminalStyle, print};
 use super::{daemon, files};
@@ -141,7 +141,7 @@ fn may_begin<T>(next: &Delivery, running: &VecDeque<(&Delivery, T)>) -> bool {
     let bytes = running.iter().fold(next.bytes, |sum, (file, _)| sum.saturating_add(file.bytes));
     let name = folded(&next.name);
     running.is_empty()
-        || running.len() < files::AHEAD
+        || running.len() < AHEAD
             && bytes <= AHEAD_BYTES
             && running.iter().all(|(file, _)| folded(&file.name) != name)
 }

@@ -1,27 +1,29 @@
-//! `msg`, and `send`, which shares files with their recipients and sends each the tickets in messages.
+//! `msg` and `send`.
 
-pub(super) mod attachments;
 mod pipe;
 pub(super) mod recipients;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, mpsc};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use kith_api::op;
-use kith_api::requests::{AskPush, AskShare, ShareBegun};
-use kith_api::shapes::{Delivery, HexLetter, Pushed, Transfer};
+use kith_api::send::{AskSend, MessageWithFiles};
+use kith_api::shapes::{Delivery, HexLetter, Kind, Pushed, Transfer};
 use kith_os::shell::expand_wildcards;
 use kith_pieces::deliveries::DeliveryState;
-use kith_pieces::ticket::Ticket;
 use kith_text::program::KITH;
-use kith_text::{first_few, quantity};
+use kith_text::quantity;
 use serde::Serialize;
 
-use super::args::{Flags, Follow, MsgArgs, Progress, PushArgs, SendArgs};
+use super::args::{Flags, MsgArgs, Progress, PushArgs, SendArgs};
 use super::client::{Client, wait_ms_until};
 use super::error::{CliError, Exit};
 use super::files::{self, ShareOutput};
 use super::letters::{self, json, print_note};
+use super::progress::ProgressDisplay;
 use super::terminal_style::{TerminalStyle, print};
 use super::{daemon, interrupt, table};
 
@@ -80,16 +82,21 @@ pub fn send(flags: &Flags, args: &SendArgs) -> Result<(), CliError> {
         paths.push(pipe::spool(&client, args.name.as_deref().unwrap_or("stdin"))?);
     }
     let is_list = names.len() > 1;
+    let unsent = Arc::new(AtomicUsize::new(names.len()));
+    interrupt_says(unsent.clone());
     // The timeout is for all recipients together, and does not include reading the files.
     let mut begun = None;
     recipients::send_to_all(
         names,
-        |to| offer(&client, args, &paths, to),
+        |to| {
+            unsent.fetch_sub(1, Ordering::Relaxed);
+            offer(&client, args, &paths, to)
+        },
         |sent| {
             let whole = check_whole(&sent.shared)
                 .map_err(|error| error.in_json(args.progress == Progress::Json));
             let finished =
-                finish(&client, args, sent, *begun.get_or_insert_with(begin_waiting), is_list);
+                finish(&client, args, sent, *begun.get_or_insert_with(Instant::now), is_list);
             CliError::gravest([finished, whole].into_iter())
         },
     )
@@ -104,12 +111,14 @@ fn check_whole(shared: &[Transfer]) -> Result<(), CliError> {
     Err(error.because(partial.left_out.clone()))
 }
 
-/// Makes Ctrl-C say that the files are sent, and returns the time.
-fn begin_waiting() -> Instant {
-    interrupt::says(|| {
-        format!("stopped waiting; the files can still be received: {KITH} transfers shows them")
+/// `unsent` counts the recipients that the daemon does not know of yet.
+fn interrupt_says(unsent: Arc<AtomicUsize>) {
+    let goes_on =
+        format!("stopped waiting; the files can still be received: {KITH} transfers shows them");
+    interrupt::says(move || match unsent.load(Ordering::Relaxed) {
+        0 => goes_on.clone(),
+        some => format!("{goes_on}\nnot sent: to the last {some} of the recipients"),
     });
-    Instant::now()
 }
 
 /// The messages for one recipient, of which there is at least one, and their files.
@@ -118,78 +127,40 @@ struct SentFiles {
     shared: Vec<Transfer>,
 }
 
-/// Files that are shared with one recipient.
-struct Shares {
-    files: Vec<Transfer>,
-    /// The recipient's id, if it is known.
-    to: String,
-    warnings: Vec<String>,
-}
-
-/// Shares several files at a time. The first failure ends it.
-fn share_all(
-    client: &Client,
-    args: &SendArgs,
-    paths: &[String],
-    to: &str,
-) -> Result<Shares, CliError> {
-    let follow = Follow { progress: args.progress, ..Follow::default() };
-    let mut shares = Shares { files: Vec::new(), to: to.to_owned(), warnings: Vec::new() };
-    let (mut paths, mut running) = (paths.iter(), VecDeque::<ShareBegun>::new());
-    loop {
-        for path in paths.by_ref().take(files::AHEAD - running.len()) {
-            let (path, to) = (path.clone(), Some(shares.to.clone()));
-            let begun = client.call(&op::share(&AskShare { path, to, plain: args.plain }))?;
-            // The name is resolved once, so that all files and messages go to the same key.
-            shares.to = begun.recipient.map_or(shares.to, |id| id.0.to_string());
-            running.push_back(begun);
-        }
-        let Some(begun) = running.pop_front() else { return Ok(shares) };
-        let file = files::until_shared(client, &begun, &follow)?;
-        if begun.to_replica && is_public(&file) {
-            let why =
-                format!("{} is public, and an encrypted replica gets no public files", file.name);
-            let remedy = format!("run {KITH} forget FILE, and send it again");
-            return Err(CliError::new(Exit::Failed, "nothing was sent", why, &remedy));
-        }
-        shares.files.push(file);
-        shares.warnings.extend(begun.warning);
-    }
-}
-
-/// Shares the files with one recipient, and sends it their tickets.
+/// Has the daemon send the files to one recipient, and shows how far it is.
 fn offer(
     client: &Client,
     args: &SendArgs,
     paths: &[String],
     to: &str,
 ) -> Result<SentFiles, CliError> {
-    let Shares { files: shared, to, mut warnings } = share_all(client, args, paths, to)?;
-    let (mut letters, mut sent_files) = (Vec::new(), 0);
-    for (text, files) in attachments::compose(args.msg.as_deref(), &shared) {
-        let asked = AskPush { to: to.clone(), text: Some(text), ..AskPush::default() };
-        let mut letter = client.call(&op::push(&asked)).inspect_err(|_| {
-            let unsent = Vec::from_iter(shared[sent_files..].iter().map(|file| file.name.clone()));
-            let unsent = first_few(&unsent);
-            print_note(&format!(
-                "{unsent} stays shared; to stop sharing it, run {KITH} forget FILE"
-            ));
-        })?;
-        letter.warnings.append(&mut warnings);
-        for file in files.iter().filter(|file| is_public(file)) {
-            print_note(&format!(
-                "{} was public already and stays public; to restrict it, run {KITH} forget FILE and send it again",
-                file.name
-            ));
+    let (to, text) = (to.to_owned(), args.msg.clone());
+    let request = op::send_files(&AskSend { to, paths: paths.to_vec(), text, plain: args.plain });
+    let mut shown = ProgressDisplay::new(args.progress, Kind::Share)?;
+    let (running, ended) = mpsc::channel();
+    let sent = thread::scope(|scope| {
+        let sending = scope.spawn(move || {
+            let _running = running;
+            client.call(&request)
+        });
+        if let Err(error) = files::show_hashing(client, paths, &mut shown, &ended) {
+            shown
+                .note(&table::sentence(&format!("cannot show the progress: {}", error.in_short())));
         }
-        for warning in &letter.warnings {
+        sending.join().expect("it only sends a request")
+    });
+    shown.end();
+    let (mut letters, mut shared) = (Vec::new(), Vec::new());
+    for MessageWithFiles { message, files, .. } in sent?.messages {
+        files.iter().for_each(|file| files::show_shared(file, &mut shown));
+        for warning in &message.warnings {
             print_note(&format!("warning: {warning}"));
         }
         if !args.json {
-            print(&table::sent(&letter, files))?;
+            print(&table::sent(&message, &files))?;
         }
-        letters.push(letter);
-        sent_files += files.len();
+        letters.push(message);
+        shared.extend(files);
     }
     Ok(SentFiles { letters, shared })
 }
@@ -355,10 +326,4 @@ fn verdict(files: &[Delivery], is_list: bool) -> Result<(), CliError> {
         return Err(CliError::new(Exit::Failed, "the files were not sent", why, "send them again"));
     }
     Ok(())
-}
-
-/// Whether every member can download a shared file.
-fn is_public(file: &Transfer) -> bool {
-    let ticket = file.ticket.as_deref().and_then(|ticket| ticket.parse::<Ticket>().ok());
-    ticket.is_some_and(|ticket| ticket.hints.sender.is_none())
 }

@@ -80,6 +80,13 @@ fn a_member_is_tagged_queried_renamed_and_removed() {
     assert!(!wait_for_line(&desk, "broadcast from nas: [topic deploy] v1").contains("other"));
     desk.tell(&["shout", "--topic", "deploy", "v2"]);
     wait_for_line(&desk, "broadcast from desk: [topic deploy] v2");
+    for sender in [&nas, &desk] {
+        sender.tell(&["shout", "--topic", "deploy", "--tag", "role=web", "for-others"]);
+    }
+    desk.tell(&["tag", "zone=eu"]);
+    nas.tell(&["shout", "--topic", "deploy", "--tag", "zone", "v3"]);
+    assert!(!wait_for_line(&desk, "broadcast from nas: [topic deploy] v3").contains("for-others"));
+    desk.tell(&["tag", "--reset"]);
     nas.tell(&["tag", "role=db"]);
     wait_for_line(&desk, "tags-changed:role=web:role=db");
     nas.tell(&["tag", "--reset"]);

@@ -119,3 +119,32 @@ fn an_empty_new_file_does_not_displace_a_written_one() {
     desk.write("today", "");
     assert_eq!(texts(&converge(&[&desk, &lap])), [""]);
 }
+
+#[test]
+#[ignore = "full: slow"]
+fn the_conflicts_of_a_directory_are_resolved_together_and_a_restore_does_not_bring_them_back() {
+    let [desk, lap] = sharing(["desk", "lap"]);
+    let paths = ["a/1", "a/b/2", "a/open", "ab/3", "c", "d"];
+    diverge(&lap, &desk, &paths.map(|path| (path, "lap", "desk")));
+    assert_eq!(converge(&[&lap, &desk]).len(), 12);
+    assert_eq!(desk.try_folder(&["resolve", "notes/a"]).code, Some(2));
+
+    let open = std::fs::File::options().append(true).open(desk.path("a/open")).unwrap();
+    let done = desk.try_folder(&["resolve", "notes/a", "notes/c", "--keep", "copy"]);
+    drop(open);
+    assert!(done.code == Some(1) && done.stderr.contains("a/open"), "{done:?}");
+    assert!(done.stdout.ends_with("resolved 3 conflicts\n"), "{done:?}");
+    let contents = paths.map(|path| desk.read(path).unwrap());
+    assert_eq!(contents, ["lap", "lap", "desk", "desk", "lap", "desk"]);
+
+    let rest = desk.folder_json(&["resolve", "notes", "--keep", "current"]);
+    assert_eq!((list(&rest["resolved"]).len(), list(&rest["failed"]).len()), (3, 0));
+    let resolved = converge(&[&desk, &lap]);
+    assert_eq!(names(&resolved), paths);
+    desk.write("deleted", "text");
+    sync(&[&desk, &lap]);
+    std::fs::remove_file(desk.path("deleted")).unwrap();
+    sync(&[&desk, &lap]);
+    desk.folder(&["restore", "notes"]);
+    assert_eq!(names(&desk.files()), [&paths[..], &["deleted"]].concat());
+}

@@ -20,6 +20,7 @@ mod liveness;
 mod machine;
 pub mod mounts;
 mod only_here;
+mod operations;
 mod paths;
 mod platforms;
 mod privacy;

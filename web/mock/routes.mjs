@@ -80,6 +80,7 @@ export async function answer(world, method, path, asked, query) {
     world.uploads[arg].received += asked.bytes;
     return [200, world.uploads[arg]];
   }
+  if (head === "spool") return [200, { path: `/state/spool/1/${query.get("name")}` }];
   if (head === "uploads" && method === "DELETE") return [204, {}];
   if (method === "POST") {
     if (path === "problems/mute") return [200, world.health.mute(asked)];
@@ -93,7 +94,7 @@ export async function answer(world, method, path, asked, query) {
     }
     if (head === "uploads") {
       const to = `/home/alice/received/${world.uploads[rest[0]].name}`;
-      return [202, { path: to, ...begin(world, "share", { path: to }, query.has("to") && named(query.get("to")))[1] }];
+      return [202, { path: to, ...begin(world, "share", { path: to })[1] }];
     }
     if (head === "save") return [200, { url: asked.path === "/srv/share/photos" && !asked.archive ? null : "/api/v1/saved/film" }];
     if (path === "transfers/clear") {
@@ -124,8 +125,8 @@ export async function answer(world, method, path, asked, query) {
     }
     if (path === "folders/ticket") return [200, { ticket: folderTicketOf(asked.folder.split("/").at(-1)) }];
     if (path === "folders/leave") {
-      world.folders = world.folders.filter((folder) => folder.path !== asked.folder);
-      return [200, { path: asked.folder }];
+      if (!asked.dry_run) world.folders = world.folders.filter((folder) => folder.path !== asked.folder);
+      return [200, { path: asked.folder, consequences: [] }];
     }
     if (head === "folders") {
       asked.path = asked.path.replace(/^~\//, "/home/alice/");
@@ -151,6 +152,7 @@ export async function answer(world, method, path, asked, query) {
     if (head === "unban") { world.banned.delete(who.id); world.act("revive", { node: who.id }); return [200, { id: who.id }]; }
     if (head === "connect") return asked.addr.includes(":") ? [200, { id: world.act("join", {}).id, addr: asked.addr }] : [400, failure("usage", "cannot read the request", `"${asked.addr}" is not an address with a port`, "write IP:port, [IPv6]:port or host:port")];
     if (head === "shout") { world.say("info", "kith::shout", `alice says: ${JSON.stringify(asked.text)}`); return [200, { links: world.status().links, confirmed: true }]; }
+    if (head === "send") return named(asked.to) ? send(world, asked, named, label) : unknown(asked.to);
     if (head === "share" || head === "get") return asked.to && !named(asked.to) ? unknown(asked.to) : begin(world, head, asked, asked.to && named(asked.to));
     if (head === "transfers") {
       const row = world.transfers.get(Number(rest[0]));
@@ -330,6 +332,14 @@ function begin(world, kind, asked, recipient) {
     world.tell("piece", file);
   }
   return [202, { transfer, ...(recipient && { recipient: recipient.id }) }];
+}
+
+function send(world, { to, paths: [path], text: words }, named, label) {
+  const known = [...world.files.values()].find((file) => file.path === path);
+  const file = known ?? world.transfers.get(begin(world, "share", { path }, named(to))[1].transfer);
+  const text = [words, `${file.name} (${Math.round(file.bytes / 2 ** 20)} MiB)`, file.ticket].filter(Boolean).join("\n");
+  const [, message] = push(world, { to, text }, named, label);
+  return [200, { messages: [{ message, text, files: [file] }] }];
 }
 
 function push(world, asked, named, label) {

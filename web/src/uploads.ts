@@ -6,13 +6,14 @@ import { audienceField, recipientIn } from "./devices/picker";
 import { formDialog } from "./dialog";
 import { button, byId, h, keyed, partOf, setText } from "./dom";
 import { bar, fillBar } from "./panels/parts";
-import { sendWhenShared } from "./send";
-import type { SharedUpload, Upload } from "./shapes";
+import { sendPath } from "./send";
+import type { Spooled, Upload } from "./shapes";
 import { attempt, failed, noted, said } from "./toast";
 import { count, size, visible } from "./words";
 
 /** The first part is short, because the way to kith may be slow. */
 const PART_MIN = 64 << 10;
+const PART_MAX = 1 << 20;
 /** A part should take about this long; kith waits for 5 s. */
 const PART_MS = 400;
 /** How often a part is sent again after the connection broke. */
@@ -24,7 +25,7 @@ interface Handed {
   /** Who gets it; empty: every device with its ticket. */
   to: string;
   done: number;
-  /** Its number at the daemon, once it has begun. */
+  /** The number of a public file at the daemon, once it has begun. */
   upload: number | null;
   stopped: boolean;
 }
@@ -82,7 +83,7 @@ export class Uploads {
     this.#runs = true;
     for (let one = this.#waiting[0]; one; one = this.#waiting[0]) {
       try {
-        await this.#hand(one);
+        await (one.to ? this.#send(one) : this.#share(one));
       } catch (error) {
         if (!one.stopped) failed(error);
       }
@@ -92,19 +93,35 @@ export class Uploads {
     this.#runs = false;
   }
 
-  async #hand(one: Handed): Promise<void> {
-    const { file, to } = one;
-    const { upload, part_bytes_max } = await post<Upload>("uploads", { name: file.name, bytes: file.size });
+  /** The daemon keeps a sent file apart from the downloads, and only until it is received. */
+  async #send(one: Handed): Promise<void> {
+    const [number = 0n] = crypto.getRandomValues(new BigUint64Array(1));
+    const append = (part: Blob): Promise<Spooled> => put(`spool?number=${number}&name=${encodeURIComponent(one.file.name)}&at=${one.done}`, part);
+    await this.#putParts(one, append);
+    if (one.stopped) return;
+    const { path } = await append(new Blob());
+    void attempt(sendPath(this.#app as App, one.to, path));
+  }
+
+  async #share(one: Handed): Promise<void> {
+    const { upload } = await post<Upload>("uploads", { name: one.file.name, bytes: one.file.size });
     one.upload = upload;
+    await this.#putParts(one, (part) => put(`uploads/${upload}?at=${one.done}`, part));
+    if (!one.stopped) await post(`uploads/${upload}/share`);
+  }
+
+  async #putParts(one: Handed, putPart: (part: Blob) => Promise<unknown>): Promise<void> {
+    const { file } = one;
     let length = PART_MIN;
     for (let tries = 0; one.done < file.size && !one.stopped; ) {
       const begun = performance.now();
       try {
         const part = file.slice(one.done, one.done + length);
-        one.done = (await put<Upload>(`uploads/${upload}?at=${one.done}`, part)).received;
+        await putPart(part);
+        one.done += part.size;
         tries = 0;
         const fast = performance.now() - begun < PART_MS;
-        length = fast ? Math.min(length * 2, part_bytes_max) : Math.max(length / 2, PART_MIN);
+        length = fast ? Math.min(length * 2, PART_MAX) : Math.max(length / 2, PART_MIN);
       } catch (error) {
         const broken = error instanceof Refused && error.problem.code === "unavailable";
         if (!broken || (tries += 1) > TRIES_MAX) throw error;
@@ -112,10 +129,6 @@ export class Uploads {
       }
       this.#show();
     }
-    if (one.stopped) return;
-    const query = to ? `?to=${encodeURIComponent(to)}` : "";
-    const { transfer } = await post<SharedUpload>(`uploads/${upload}/share${query}`);
-    if (to) void attempt(sendWhenShared(this.#app as App, transfer, to));
   }
 
   #stop(one: Handed): void {

@@ -18,7 +18,7 @@ test("a typed path is relative to the folder", () => {
 test("a member up to date only if it has confirmed that", () => {
   expect(memberLine(bob)).toBe("bob: online · up to date");
   expect(memberLine({ ...bob, backlog: null })).toBe("bob: online · backlog unknown");
-  expect(memberLine({ ...bob, presence: "offline", backlog: 3, last_contact_ms: 1000 }, 7_201_000)).toBe("bob: offline · needs up to 3 changes · last contact 2 h ago");
+  expect(memberLine({ ...bob, presence: "offline", backlog: 3, last_contact_ms: 1000 }, 7_201_000)).toBe("bob: offline · lacks up to 3 changes · last contact 2 h ago");
 });
 
 test("a restore names its failures and the members that were not asked", () => {

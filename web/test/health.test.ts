@@ -100,6 +100,6 @@ it("says how many copies a folder has, and when it was backed up", () => {
 
 it("says which changes are only here, and for how long", () => {
   const safety = { ...SAFETY, only_here: 3, only_here_since_ms: NOW - 96 * HOUR, only_here_paths: ["a\nb"] };
-  expect([SAFETY, safety].map((one) => onlyHereLine(one, NOW))).toEqual(["", "3 changes only on this device, the oldest for 4 d"]);
+  expect([SAFETY, safety].map((one) => onlyHereLine(one, NOW))).toEqual(["", "3 files only on this device, the oldest for 4 d"]);
   expect(onlyHerePaths(safety)).toEqual(["a\\u{a}b", "and 2 more"]);
 });

@@ -809,7 +809,7 @@ const tests = {
     await page.click("#tab-folders");
     const folder = page.locator('[data-folder="/home/alice/thesis"]');
     const restored = async (button) => (await Promise.all([page.waitForRequest("**/folders/restore"), button.click()]))[0].postDataJSON();
-    assert.match(await folder.locator(".members:visible").textContent(), /bob: offline · needs up to 41 changes · last contact 2 h ago/);
+    assert.match(await folder.locator(".members:visible").textContent(), /bob: offline · lacks up to 41 changes · last contact 2 h ago/);
     const preview = await restored(folder.locator("[data-fix=restore]"));
     assert.ok(preview.dry_run && preview.at_ms > 0);
     await page.waitForSelector('dialog :text("Would restore 1 file")');

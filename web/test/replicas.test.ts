@@ -11,8 +11,8 @@ const line = (replica: object): string => memberLine({ ...NAS, presence: "online
 
 it("describes a replica as encrypted, with what it has reported", () => {
   expect(line({ bytes: 0, max_bytes: 2 ** 30, keep_s: 86_400, verified_ms: 1000 }))
-    .toBe("nas: encrypted backup · online · needs 2 changes · 0 B · quota 1.0 GiB · keeps 1 d · verified 60 s ago");
-  expect(line({ bytes: null, keep_s: null })).toBe("nas: encrypted backup · online · needs 2 changes · not verified yet");
+    .toBe("nas: encrypted backup · online · lacks 2 changes · 0 B · quota 1.0 GiB · keeps 1 d · verified 60 s ago");
+  expect(line({ bytes: null, keep_s: null })).toBe("nas: encrypted backup · online · lacks 2 changes · not verified yet");
 });
 
 it("reads a policy with or without a quota", () => {

@@ -14,13 +14,15 @@ use kith_folders::{FolderId, FolderKey};
 use kith_mesh::access::FolderRole;
 use kith_mesh::{NodeId, peers};
 use kith_pieces::names::portable;
-use kith_store::folders::{AddError, Folder, FolderStore, LeftOut, Leftovers, NewFolder};
+use kith_store::folders::{
+    AddError, Folder, FolderStore, LeftOut, Leftovers, LostVersion, NewFolder,
+};
 use kith_store::random_secret;
 use tokio::sync::oneshot;
 
 use super::super::messages::{
-    AddFolder, FolderLogWanted, FoldersWanted, LeaveFolder, LeftoversWanted, LogScope, Refused,
-    ShownFolder,
+    AddFolder, ConflictsWanted, FolderLogWanted, FoldersWanted, LeaveFolder, LeftoversWanted,
+    LogScope, Refused, ShownFolder,
 };
 use super::Folders;
 use super::commands::Caller;
@@ -205,6 +207,19 @@ impl Handler<FolderLogWanted> for Folders {
                 later
             }
         }
+    }
+}
+
+impl Handler<ConflictsWanted> for Folders {
+    type Result = Later<Vec<LostVersion>>;
+
+    fn handle(&mut self, message: ConflictsWanted, ctx: &mut Context<Self>) -> Self::Result {
+        self.with_folder(&message.directory, ctx, move |actor, folder, path, caller, ctx| {
+            let id = folder.key.id();
+            let call = move |store: &FolderStore| store.conflicts_below(&id, &path);
+            let looks = actor.ports.looks.lane(id.0);
+            looks.run(ctx, call, |_, found, _| caller.answer(found.map_err(refused)));
+        })
     }
 }
 

@@ -16,7 +16,7 @@ use kith_folders::ticket::FolderTicket;
 use kith_folders::{FolderId, FolderKey, FolderRow};
 use kith_mesh::NodeId;
 use kith_store::folders::{
-    AcceptMode, BackupOptions, Conflict, Destination, Leftovers, Resolution,
+    AcceptMode, BackupOptions, Conflict, Destination, Leftovers, LostVersion, Resolution,
 };
 
 use super::Refused;
@@ -256,6 +256,13 @@ impl ShownFolder {
 #[rtype(result = "Result<Leftovers, Refused>")]
 pub struct LeftoversWanted {
     pub root: PathBuf,
+}
+
+/// To the Folders actor: list all conflicts below a directory.
+#[derive(Message)]
+#[rtype(result = "Result<Vec<LostVersion>, Refused>")]
+pub struct ConflictsWanted {
+    pub directory: PathBuf,
 }
 
 /// To the Folders actor: read the two sides of a conflict.

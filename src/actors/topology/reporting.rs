@@ -1,6 +1,7 @@
 //! Reports broadcasts and changes of devices to the hooks.
 
 use kith_mesh::NodeId;
+use kith_mesh::topic::addressed_to;
 use kith_mesh::topology::ReceivedBroadcast;
 
 use super::Topology;
@@ -19,7 +20,11 @@ impl Topology {
         }
     }
 
-    pub(super) fn report_broadcast(&mut self, broadcast: ReceivedBroadcast) {
+    pub(super) fn report_broadcast(&mut self, mut broadcast: ReceivedBroadcast) {
+        if broadcast.shout {
+            let Some(text) = addressed_to(self.core.tags(), &broadcast.text) else { return };
+            broadcast.text = text.to_owned();
+        }
         self.ports.stdout.say(&broadcast);
         if !broadcast.shout || !self.ports.hooks.wants(EventKind::Broadcast) {
             return;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use actix::{Context, Handler, ResponseFuture};
 use kith_base::wire::bounded::Text;
 use kith_mesh::shouts::TooManyShouts;
+use kith_mesh::topic::addressed_to;
 use kith_mesh::topology::Event;
 use tokio::sync::oneshot;
 
@@ -17,13 +18,13 @@ type Outcome = Result<ShoutReport, TooManyShouts>;
 /// The shouts that wait in the core, by ticket. The core limits their number.
 #[derive(Default)]
 pub(super) struct PendingShouts {
-    unsent: BTreeMap<u64, (hooks::Event, oneshot::Sender<Outcome>)>,
+    unsent: BTreeMap<u64, (Option<hooks::Event>, oneshot::Sender<Outcome>)>,
     unanswered: BTreeMap<u64, oneshot::Sender<Outcome>>,
     last_ticket: u64,
 }
 
 impl PendingShouts {
-    /// Returns the event for this node's own hooks, unless the shout was refused.
+    /// Returns the event for this node's own hooks, unless the shout was refused or is for others.
     pub fn sent(
         &mut self,
         ticket: u64,
@@ -33,7 +34,7 @@ impl PendingShouts {
         match outcome {
             Ok(()) => {
                 self.unanswered.insert(ticket, caller);
-                Some(event)
+                event
             }
             Err(refusal) => {
                 reply(caller, Err(refusal));
@@ -70,7 +71,9 @@ impl Handler<Shout> for Topology {
         let (caller, outcome) = oneshot::channel();
         self.shouts.last_ticket += 1;
         let ticket = self.shouts.last_ticket;
-        self.shouts.unsent.insert(ticket, (hooks::Event::broadcast(&me, &text), caller));
+        let own =
+            addressed_to(self.core.tags(), &text).map(|text| hooks::Event::broadcast(&me, text));
+        self.shouts.unsent.insert(ticket, (own, caller));
         self.handle_event(Event::Shout { ticket, text }, ctx);
         Box::pin(async {
             let outcome = outcome.await.map_err(|_| Refused { why: "kith is stopping".into() })?;

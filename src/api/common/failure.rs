@@ -137,6 +137,20 @@ impl Failure {
         self
     }
 
+    /// The error alone, for a response that has several.
+    pub(crate) fn into_problem(self) -> Problem {
+        *self.problem
+    }
+
+    /// Adds a remedy after the one that it has.
+    pub(crate) fn also_trying(self, more: &str) -> Failure {
+        let remedy = match self.problem.remedy.as_str() {
+            "" => more.to_owned(),
+            first => format!("{first}; {more}"),
+        };
+        self.trying(remedy)
+    }
+
     /// 400: the request is invalid.
     pub fn usage(why: impl Into<String>, remedy: &str) -> Failure {
         Failure::new(StatusCode::BAD_REQUEST, Code::Usage, "invalid request", why, remedy)

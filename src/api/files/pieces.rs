@@ -33,6 +33,9 @@ use crate::shapes::{File, HexFile, HexId, Pieces, Shaped, Transfer, Transfers};
 
 /// Maximum wait for the progress of a transfer, in milliseconds; shorter than the timeout of a request.
 pub const WAIT_MS_MAX: u64 = 4000;
+/// Maximum number of transfers that one client should have begun and not seen end. The daemon takes
+/// 64 shares and copies at once for all clients, and remembers only the last 64 finished ones.
+pub const AHEAD: usize = 32;
 /// A new transfer appears in the view after a moment. If it is still missing after this time, it does not exist.
 const SHOWN_WITHIN: Duration = Duration::from_millis(500);
 
@@ -88,18 +91,26 @@ fn begun(transfer: TransferId) -> HttpResponse {
     HttpResponse::Accepted().json(Shaped::new(Begun { transfer }))
 }
 
-/// Resolves the recipient of a file, if there is one. Also returns a warning for the sender.
-pub(crate) async fn recipient(
+/// Resolves the recipient of a file. Also returns a warning for the sender.
+pub(super) async fn recipient(
     context: &ApiContext,
-    to: Option<&str>,
-) -> Result<(Option<NodeId>, Option<String>), Failure> {
-    let Some(to) = to else { return Ok((None, None)) };
+    to: &str,
+) -> Result<(NodeId, Option<String>), Failure> {
     let (id, warning) = correspondents::reader(context, to).await?;
     if id == context.facts.id {
         let remedy = format!("choose another device; {KITH} devices lists them");
         return Err(Failure::usage("the recipient is this node itself", &remedy));
     }
-    Ok((Some(id), warning))
+    Ok((id, warning))
+}
+
+/// The same for a share, which is public without a recipient.
+pub(super) async fn recipient_if_any(
+    context: &ApiContext,
+    to: Option<&str>,
+) -> Result<(Option<NodeId>, Option<String>), Failure> {
+    let Some(to) = to else { return Ok((None, None)) };
+    recipient(context, to).await.map(|(id, warning)| (Some(id), warning))
 }
 
 /// Whether a recipient is an encrypted replica. Fails if it is, unless the user has said `plain`.
@@ -124,12 +135,12 @@ async fn share(
     body: web::Json<AskShare>,
 ) -> Result<HttpResponse, Failure> {
     let path = absolute(&body.path)?;
-    let (to, warning) = recipient(&context, body.to.as_deref()).await?;
-    let to_replica = check_replica(&context, to, body.plain).await?;
+    let (to, warning) = recipient_if_any(&context, body.to.as_deref()).await?;
+    check_replica(&context, to, body.plain).await?;
     let refused = context.ask(Share { path, to }).await?;
     let what = format!("cannot share {}", body.path);
     let transfer = refused.map_err(|refused| Failure::refused(&what, refused))?;
-    let begun = ShareBegun { transfer, recipient: to.map(HexId), to_replica, warning };
+    let begun = ShareBegun { transfer, recipient: to.map(HexId), warning };
     Ok(HttpResponse::Accepted().json(Shaped::new(begun)))
 }
 

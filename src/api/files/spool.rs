@@ -1,4 +1,4 @@
-//! Stores what `send -` reads from a pipe, so that it can be shared like a file.
+//! Stores what is sent from a pipe or a browser, so that it can be shared like a file.
 
 use actix_web::web;
 use bytes::Bytes;
@@ -15,7 +15,7 @@ use crate::operation::operations;
 operations! {
     /// Appends to a temporary file of unknown length
     ///
-    /// An empty part ends the file, and `POST share` shares it. It is removed after its recipients
+    /// An empty part ends the file, and `POST send` sends it. It is removed after its recipients
     /// have received it, or after a day if it is not ended.
     spool_part: put "/api/v1/spool" -> Spooled, patient;
         [tag = "files", params(SpoolQuery),

@@ -11,7 +11,7 @@ use kith_store::paths::path_text;
 use kith_store::uploads::{UploadError, UploadId, Uploads};
 use serde::{Deserialize, Serialize};
 
-use super::pieces::recipient;
+use super::pieces::recipient_if_any;
 use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
@@ -199,7 +199,7 @@ async fn share_upload(
     numbered: web::Path<Numbered>,
     query: web::Query<ShareQuery>,
 ) -> Result<HttpResponse, Failure> {
-    let (to, warning) = recipient(&context, query.to.as_deref()).await?;
+    let (to, warning) = recipient_if_any(&context, query.to.as_deref()).await?;
     super::pieces::check_replica(&context, to, false).await?;
     let number = numbered.upload;
     let path = on_disk(&context, move |uploads| uploads.finish(number)).await?;

@@ -148,8 +148,12 @@ async fn resolve_conflict(
     context: web::Data<ApiContext>,
     body: web::Json<AskResolve>,
 ) -> Answer<Resolved> {
+    answer(resolve(&context, &body).await?)
+}
+
+pub(super) async fn resolve(context: &ApiContext, body: &AskResolve) -> Result<Resolved, Failure> {
     let what = format!("cannot resolve {}", body.path);
-    let conflict = read(&context, &body.path, &what).await?;
+    let conflict = read(context, &body.path, &what).await?;
     if body.if_unchanged.as_ref().is_some_and(|state| *state != conflict.state) {
         return Err(refusal(&what, &ConflictError::Changed, ""));
     }
@@ -157,7 +161,7 @@ async fn resolve_conflict(
         Keep::Current => Resolution::Current,
         Keep::Copy => Resolution::Copy,
         Keep::Merged | Keep::Both => {
-            Resolution::Merged(merged(&context, &conflict, body.keep).await?.map_err(|why| {
+            Resolution::Merged(merged(context, &conflict, body.keep).await?.map_err(|why| {
                 let remedy = match why {
                     Unmerged::Additions => "keep both additions (--keep both), or keep one side",
                     _ => "keep one side, or edit the file by hand and then keep it",
@@ -173,7 +177,7 @@ async fn resolve_conflict(
     let done = context.ask_patiently(message).await?;
     done.map_err(|why| Failure::refused(&what, why))?;
     let discarded = discarded.into_iter().flatten().map(|file| file.path).collect();
-    answer(Resolved { path: path_text(&path), discarded })
+    Ok(Resolved { path: path_text(&path), discarded })
 }
 
 fn refusal(what: &str, why: &impl ToString, remedy: &str) -> Failure {

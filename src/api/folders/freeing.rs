@@ -12,10 +12,11 @@ use super::FolderMember;
 use super::control::act;
 use super::list::labelled;
 use super::listing::{UnaskedMember, unasked};
-use super::matching::{PATHS_BODY_BYTES_MAX, in_one_folder};
+use super::matching::in_one_folder;
 use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
+use crate::http::bodies::PATHS_BODY_BYTES_MAX;
 use crate::operation::operations;
 
 operations! {

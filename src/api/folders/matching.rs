@@ -26,10 +26,9 @@ use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::common::local_path::absolute;
+use crate::http::bodies::PATHS_BODY_BYTES_MAX;
 use crate::operation::operations;
 
-/// Maximum size of a request with many paths. A command line is shorter.
-pub(super) const PATHS_BODY_BYTES_MAX: usize = 4 << 20;
 /// Maximum number of pages that are listed for one folder in one request.
 const PAGES_MAX: usize = 8_192;
 

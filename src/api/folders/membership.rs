@@ -1,5 +1,7 @@
 //! Routes to add, join and leave synced folders.
 
+use std::path::PathBuf;
+
 use actix_web::web;
 use kith_actors::messages::{AddFolder, LeaveFolder, Refused};
 use kith_folders::ticket::FolderTicket;
@@ -9,9 +11,10 @@ use kith_text::program::{KITH, PROGRAM};
 use serde::{Deserialize, Serialize};
 
 use super::AskAboutFolder;
-use super::list::shown;
-use super::lookup::find_by;
-use crate::common::answers::{Answer, answer};
+use super::consequences::of_leaving;
+use super::list::{current, shown};
+use super::lookup::{find, find_by};
+use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
 use crate::common::local_path::{absolute, expand_home};
@@ -28,7 +31,7 @@ operations! {
         [tag = "files"] 200 "its tickets", 404 "there is no such folder", 409 "several folders have this name, or it can only be backed up";
     /// Leaves a folder, so that this node gets and sends no more changes
     ///
-    /// The files stay on this machine.
+    /// The files stay on this machine. `dry_run` only returns the consequences.
     leave_folder: post "/api/v1/folders/leave" (AskLeaveFolder) -> LeftFolder, patient;
         [tag = "files"] 200 "done", 409 "the request was refused";
 }
@@ -90,6 +93,9 @@ pub struct FolderTickets {
 pub struct AskLeaveFolder {
     /// The name of the folder, or its path.
     pub folder: String,
+    /// Whether to change nothing, and only to return the consequences.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub dry_run: bool,
 }
 
 /// Response to `POST folders/leave`.
@@ -98,6 +104,8 @@ pub struct AskLeaveFolder {
 pub struct LeftFolder {
     /// The path of the folder. Its files are still there.
     pub path: String,
+    /// What the other members and the backups lose. Untrusted text until it is escaped.
+    pub consequences: Vec<String>,
 }
 
 async fn add_folder(
@@ -117,9 +125,16 @@ async fn add_folder(
         backup,
         exclude_caches,
     } = body.into_inner();
+    let what = format!("cannot use {path}");
+    let directory = absolute(&path)?;
+    if is_file(directory.clone()).await {
+        let why = "it is a file, and only directories are synced or backed up".into();
+        let remedy = format!("name its directory, or send it once: {KITH} send FILE --to WHO");
+        return Err(Failure::refused(&what, Refused { why }).trying(remedy));
+    }
     let message = AddFolder {
         ticket: ticket.as_deref().map(parse_ticket).transpose()?,
-        path: absolute(&path)?,
+        path: directory,
         receive_only,
         confirm_deletes,
         gitignore,
@@ -131,8 +146,13 @@ async fn add_folder(
         excludes_caches: exclude_caches,
     };
     let added = context.ask_patiently(message).await?;
-    let ticket = added.map_err(|why| Failure::refused(&format!("cannot use {path}"), why))?;
+    let ticket = added.map_err(|why| Failure::refused(&what, why))?;
     answer(FolderTickets::of(&ticket))
+}
+
+/// A path that cannot be read is no file here; adding it then fails with the reason.
+async fn is_file(path: PathBuf) -> bool {
+    on_disk(move || path.metadata()).await.is_ok_and(|meta| meta.is_file())
 }
 
 async fn folder_ticket(
@@ -174,9 +194,16 @@ async fn leave_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskLeaveFolder>,
 ) -> Answer<LeftFolder> {
-    let folder = body.into_inner().folder;
-    let message = LeaveFolder { folder: expand_home(&folder)?.into() };
-    let left = context.ask_patiently(message).await?;
-    let path = left.map_err(|why| Failure::refused(&format!("cannot leave {folder}"), why))?;
-    answer(LeftFolder { path: path.display().to_string() })
+    let AskLeaveFolder { folder, dry_run } = body.into_inner();
+    let what = format!("cannot leave {folder}");
+    let (all, folder) = (current(&context).await?, expand_home(&folder)?);
+    let found = find(&all, &folder);
+    let consequences = found.as_ref().map(|found| of_leaving(found)).unwrap_or_default();
+    let path = if dry_run {
+        found.map_err(|error| error.failure(what))?.path.clone()
+    } else {
+        let left = context.ask_patiently(LeaveFolder { folder: folder.into() }).await?;
+        left.map_err(|why| Failure::refused(&what, why))?.display().to_string()
+    };
+    answer(LeftFolder { path, consequences })
 }

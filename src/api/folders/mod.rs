@@ -2,6 +2,7 @@
 
 pub(super) mod comparison;
 pub(super) mod conflicts;
+mod consequences;
 pub(super) mod content;
 pub(super) mod control;
 pub(super) mod copies;
@@ -26,6 +27,7 @@ pub(super) mod offers;
 mod progress;
 mod reader;
 pub(super) mod replicas;
+pub(super) mod resolving;
 pub(super) mod roster;
 pub(super) mod selection;
 mod shapes;
@@ -33,6 +35,7 @@ pub(super) mod sharing;
 pub(super) mod wait;
 
 pub use conflicts::{AskResolve, ConflictSides, Keep, Resolved};
+pub use consequences::last_copies;
 pub use control::{AskAboutFolder, AskFolderOptions, AskMoveFolder, AskRescan, FolderResult};
 pub use copies::{CopyState, FolderCopy, FoldersFlushed};
 pub use discarding::{AskRevert, Reverted};
@@ -65,6 +68,7 @@ pub use offers::{
     AcceptedFolder, AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, FolderOffer, OfferedSize,
 };
 pub use replicas::{AskReplicas, ReplicaAction, ReplicaDetails, ReplicaResult, ReplicaResults};
+pub use resolving::{AskResolveAll, ResolvedAll};
 pub use roster::{FolderParticipant, FolderParticipants, OfferState};
 pub use selection::{
     AskExclude, AskFolderPath, AskSelect, Excluded, SelectResult, SelectResults, SelectRule,

@@ -335,14 +335,22 @@ pub(super) fn silences(row: &FolderRow, is_on_replica: bool, view: &View) -> Vec
 /// The kind of a problem, and its remedies.
 fn remedies(folder: &Folder, problem: &FolderProblem) -> (NoticeKind, Vec<FolderFix>) {
     let revert_or_confirm = |reverted: &str, confirmed: &str| {
-        Vec::from_iter([revert(folder, reverted)].into_iter().chain(confirm(folder, confirmed)))
+        // Without a member or a backup, there is nothing to fetch.
+        let revert = (!folder.members.is_empty()).then(|| revert(folder, reverted));
+        Vec::from_iter(revert.into_iter().chain(confirm(folder, confirmed)))
     };
     match problem {
         FolderProblem::Unshared => (NoticeKind::Unshared, Vec::new()),
         FolderProblem::Stopped(StopReason::RootMissing) => {
             let command = format!("{KITH} folder move {} DIR", root(folder));
             let mut fixes = vec![fix(FixAction::Move, "use its new location", command)];
-            fixes.extend(revert_or_confirm("download it again", "delete its files on all members"));
+            if folder.members.is_empty() {
+                let command = format!("{KITH} folder leave {}", root(folder));
+                fixes.push(fix(FixAction::Command, "remove it from kith", command));
+            } else {
+                let confirmed = "delete its files on all members";
+                fixes.extend(revert_or_confirm("download it again", confirmed));
+            }
             (NoticeKind::Stopped, fixes)
         }
         FolderProblem::Stopped(_) => (NoticeKind::Stopped, Vec::new()),

@@ -11,11 +11,12 @@ use serde::{Deserialize, Serialize};
 
 use super::discarding::scanned;
 use super::freeing::{Freed, free};
-use super::matching::{PATHS_BODY_BYTES_MAX, in_one_folder};
+use super::matching::in_one_folder;
 use super::{Folder, FolderMember, FolderResult, described};
 use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
+use crate::http::bodies::PATHS_BODY_BYTES_MAX;
 use crate::operation::operations;
 
 operations! {

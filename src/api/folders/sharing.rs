@@ -4,11 +4,13 @@ use actix_web::web;
 use kith_actors::messages::{
     ChangeMembers, ChangeSharing, EndDisk, PlanSharing, Refused, SharingPlan,
 };
-use kith_folders::FolderKey;
 use kith_folders::frame::MEMBERS_MAX;
 use kith_folders::replica::code::RecoveryCode;
 use kith_folders::replica::keys::public_keys;
+use kith_folders::replica::protocol::{Denial, ReplicaError};
+use kith_folders::replica::status::{ReplicaStatus, ReplicaTrouble};
 use kith_folders::sharing::{FolderGrant, ShareCommand, ShareError, SharePlan};
+use kith_folders::{FolderId, FolderKey};
 use kith_members::Command;
 use kith_mesh::NodeId;
 use kith_mesh::access::FolderRole;
@@ -17,7 +19,7 @@ use kith_text::program::{KITH, PROGRAM};
 use serde::{Deserialize, Serialize};
 
 use super::disks::disk_named;
-use super::list::{current, labelled};
+use super::list::{current, labelled, shown};
 use super::{MemberProgress, find};
 use crate::common::answers::{Answer, answer};
 use crate::common::context::ApiContext;
@@ -191,6 +193,19 @@ pub(super) async fn renew_code(
     }
 }
 
+/// The devices that have declined to store the backup of a folder, or have left it.
+async fn declined_by(context: &ApiContext, folder: FolderId) -> Result<Vec<NodeId>, Failure> {
+    let declined = ReplicaTrouble::Failing(ReplicaError::Denied(Denial::Declined));
+    let all = shown(context).await?;
+    let members =
+        all.iter().filter(|one| one.row.folder == folder).flat_map(|one| &one.row.members);
+    let has_declined = |replica: &ReplicaStatus| replica.troubles.contains(&declined);
+    Ok(members
+        .filter(|one| one.replica.as_ref().is_some_and(has_declined))
+        .map(|one| one.id)
+        .collect())
+}
+
 /// A request to share or unshare.
 struct Request<'a> {
     context: &'a ApiContext,
@@ -232,10 +247,15 @@ impl Request<'_> {
                 },
             ));
         }
-        for (_, node) in steps
-            .iter_mut()
-            .filter(|(plan, _)| plan.is_replica != (self.grant == FolderGrant::Encrypted))
-        {
+        let is_backup = self.grant == FolderGrant::Encrypted;
+        // A replica takes only a new code for a new offer.
+        let declined = if is_backup { declined_by(context, folder).await? } else { Vec::new() };
+        for (plan, node) in &mut steps {
+            if declined.contains(&node.id.0) {
+                node.outcome = ShareOutcome::Offered;
+            } else if plan.is_replica == is_backup {
+                continue;
+            }
             node.recovery_code = self
                 .set_replica(&key, node.id.0)
                 .await?

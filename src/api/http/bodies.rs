@@ -6,6 +6,8 @@ use crate::common::failure::Failure;
 
 /// Maximum length of a body in bytes, unless its operation declares another.
 pub const BODY_BYTES_MAX: usize = 1 << 20;
+/// The same for a request with many paths. A command line is shorter.
+pub(crate) const PATHS_BODY_BYTES_MAX: usize = 4 << 20;
 /// Maximum length of the body of `POST letters` in bytes: 1 MiB of text grows by a third in base64, and the other
 /// fields need some room.
 pub const LETTER_BODY_BYTES_MAX: usize = (1 << 20) * 4 / 3 + 8 * 1024;

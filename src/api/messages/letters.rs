@@ -128,7 +128,13 @@ pub(super) async fn push(
     context: web::Data<ApiContext>,
     body: web::Json<AskPush>,
 ) -> Answer<Pushed> {
-    let mut asked = body.into_inner();
+    answer(send_message(&context, body.into_inner()).await?)
+}
+
+pub(crate) async fn send_message(
+    context: &ApiContext,
+    mut asked: AskPush,
+) -> Result<Pushed, Failure> {
     let body = body_of(&mut asked)?;
     let AskPush { to, hops, ttl_s, id: key, .. } = asked;
     if let Some(hops) = hops.filter(|hops| *hops > RELAYS_MAX) {
@@ -146,7 +152,7 @@ pub(super) async fn push(
     let shards = asked.shards.as_deref().map(shards).transpose();
     let shards =
         shards.map_err(|why| Failure::usage(why, "omit shards to send a single fragment"))?;
-    let (reader, warning) = correspondents::reader(&context, &to).await?;
+    let (reader, warning) = correspondents::reader(context, &to).await?;
     if reader == context.facts.id {
         let (status, why) = (StatusCode::BAD_REQUEST, "the recipient is this node");
         let remedy = &format!("choose another device; {KITH} devices lists them");
@@ -161,10 +167,10 @@ pub(super) async fn push(
     let message = Push(Draft { to: reader, body, key, hops, shards, ttl_s });
     let sent = context.ask(message).await?;
     let letter = done(&format!("cannot send a message to {}", context.view().name(&reader)), sent)?;
-    let unsaved = note_sent(&context, &letter, files).await;
-    let letter = shape(&context, &letter);
+    let unsaved = note_sent(context, &letter, files).await;
+    let letter = shape(context, &letter);
     warnings.extend(unsaved);
-    answer(Pushed { letter, warnings })
+    Ok(Pushed { letter, warnings })
 }
 
 /// A warning if the shards of a letter cannot each take their own route to `reader`. `online` has all other live nodes.

@@ -19,7 +19,7 @@ use kith_text::address::{dialable, is_host, zoned};
 use kith_text::program::KITH;
 use kith_text::typed::bare;
 
-use super::tags::keyword;
+use super::tags::{filter, keyword};
 use crate::common::answers::{Answer, answer, on_disk};
 use crate::common::context::ApiContext;
 use crate::common::failure::{Code, Failure};
@@ -293,12 +293,14 @@ async fn unban(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answe
 }
 
 async fn shout(context: web::Data<ApiContext>, body: web::Json<AskShout>) -> Answer<ShoutReport> {
-    let AskShout { text, topic } = body.into_inner();
+    let AskShout { text, topic, tags } = body.into_inner();
     let text = match topic {
         Some(name) => topic::join(&keyword("topic", &name)?, &text),
         None => text,
     };
-    if text.is_empty() || text.len() > SHOUT_BYTES_MAX {
+    let is_empty = text.is_empty();
+    let text = topic::address(&filter(&tags)?, &text);
+    if is_empty || text.len() > SHOUT_BYTES_MAX {
         let why =
             format!("a shout must have 1 to {SHOUT_BYTES_MAX} bytes; this has {}", text.len());
         return Err(Failure::usage(why, "use a non-empty message within the limit"));

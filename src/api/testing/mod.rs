@@ -321,6 +321,11 @@ answers!(
     fake.result(samples::leftovers())
 );
 answers!(
+    ConflictsWanted,
+    |fake, m| format!("conflicts {}", m.directory.display()),
+    fake.result(samples::leftovers().conflicts)
+);
+answers!(
     ConflictWanted,
     |fake, m| format!("conflict {}", m.path.display()),
     fake.result(samples::conflict())

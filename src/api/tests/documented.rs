@@ -220,6 +220,8 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/shout", json!({"text": "hello"})),
         ("/api/v1/tags", json!({"set": ["role=web"]})),
         ("/api/v1/query", json!({"name": "load"})),
+        ("/api/v1/send", json!({"to": "bob", "paths": ["/tmp/x"]})),
+        ("/api/v1/folders/resolve-all", json!({"paths": ["/srv/notes/todo.txt"], "keep": "copy"})),
         ("/api/v1/share", json!({"path": "/tmp/x"})),
         ("/api/v1/get", json!({"ticket": samples::file(10).to_string()})),
         (
@@ -285,6 +287,7 @@ const NEED_MORE: &[&str] = &[
     "/api/v1/hooks/events",
     "/api/v1/save",
     "/api/v1/saved/{key}",
+    "/api/v1/send",
     "/api/v1/spool",
     "/api/v1/uploads",
     "/api/v1/uploads/{upload}",

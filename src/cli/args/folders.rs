@@ -102,6 +102,9 @@ pub enum FolderVerb {
     Leave {
         /// The folder's name or directory
         folder: String,
+        /// Only say what the other devices and the backups would lose
+        #[arg(long)]
+        dry_run: bool,
     },
     /// Search for present and deleted files by name, in the histories and backups too
     Find {
@@ -421,8 +424,9 @@ pub struct RestoreArgs {
 /// The arguments of `folder resolve`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub struct ResolveArgs {
-    /// A conflict copy, or the file that it belongs to
-    pub path: PathBuf,
+    /// Conflict copies, the files that they belong to, or directories with conflicts
+    #[arg(value_name = "PATH", required = true)]
+    pub paths: Vec<PathBuf>,
     /// Keep this side; the other one goes to the history
     #[arg(long, value_name = "SIDE", group = "how")]
     pub keep: Option<ConflictSide>,

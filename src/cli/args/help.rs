@@ -143,7 +143,7 @@ The command waits up to a second until one device confirms it, and says so if no
 
 Examples:
   kith shout 'the file server is out of disk space'
-  kith shout --topic deploy v1.2";
+  kith shout --topic deploy v1.2 --tag role=web";
 
 pub const OFFER: &str = "\
 No port is reachable unless it is offered. An offer persists across restarts, and replaces any earlier offer of that port.
@@ -177,6 +177,7 @@ Examples:
   kith folder ls ~/photos --find tram
   kith folder share notes --with vps --encrypted
   kith folder resolve ~/notes/todo.txt --keep copy
+  kith folder resolve ~/notes --keep current
   kith folder restore ~/notes --at '2h ago' --dry-run";
 
 pub const SSH: &str = "\

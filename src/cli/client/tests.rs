@@ -108,7 +108,14 @@ fn verbs_that_change_reach_the_daemon() {
         (Verb::Unpin { who: who() }, "Unpin(22222222)"),
         (Verb::Ban { who: who() }, "Ban(22222222)"),
         (Verb::Unban { who: who() }, "Unban(22222222)"),
-        (Verb::Shout { topic: None, text: vec!["a".into(), "b".into()] }, "shout 3"),
+        (
+            Verb::Shout {
+                only: Default::default(),
+                topic: None,
+                text: vec!["a".into(), "b".into()],
+            },
+            "shout 3",
+        ),
         (Verb::Transfers { stop: Some(2), show: ShowLive::default() }, "stop 2"),
         (Verb::Forget { file: "disc.iso".into() }, "forget aaaaaaaa"),
         (Verb::Reload, "reload"),

@@ -11,7 +11,7 @@ use kith_store::unix_ms;
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::{folder_argument, in_shell};
 
-use super::everyday::{Device, added, existing, has_other_members, resolve, share};
+use super::everyday::{Device, added, existing, has_other_members, resolve, share, share_new};
 use super::{control, disks, membership, naming, preview};
 use crate::cli::args::{BackupArgs, Flags, FolderOptions, OneFolder, ReplicaPolicy};
 use crate::cli::client::Client;
@@ -151,16 +151,13 @@ fn offer(
             &remedy,
         ));
     }
-    let folder = match known {
-        Some(folder) => folder,
-        None => {
-            membership::create_for_backup(client, dir, args.exclude_caches)?;
-            added(client, dir)?
-        }
-    };
-    CliError::gravest(
-        devices.iter().map(|device| share(client, &folder, device, FolderAccess::Encrypted, false)),
-    )?;
+    let access = FolderAccess::Encrypted;
+    if let Some(folder) = known {
+        CliError::gravest(devices.iter().map(|one| share(client, &folder, one, access, false)))?;
+    } else {
+        membership::create_for_backup(client, dir, args.exclude_caches)?;
+        share_new(client, &added(client, dir)?, devices, access, false)?;
+    }
     print(&format!("{KITH} backup shows whether it is complete\n"))
 }
 

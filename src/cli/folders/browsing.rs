@@ -116,8 +116,8 @@ fn print_listing(
     if show.json {
         return print(&pretty(&serde_json::json!(all))).and(verdict);
     }
-    if count == 0 && find.as_ref().is_some_and(|text| text.contains(['*', '?', '/'])) {
-        print_note("--find takes a part of a name, not a pattern or a path");
+    if count == 0 && find.as_ref().is_some_and(|text| text.contains(['?', '['])) {
+        print_note("the only wildcard of --find is *");
     }
     print(&table.finish(&all)).and(verdict)
 }

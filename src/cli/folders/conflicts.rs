@@ -1,9 +1,12 @@
 //! `folder conflicts` and `folder resolve`.
 
-use kith_api::folders::{AskResolve, Folder, Keep};
+use kith_api::folders::{AskResolve, AskResolveAll, Folder, Keep, ResolvedAll};
 use kith_api::op;
 use kith_api::shapes::Shaped;
 use kith_store::folders::{Leftovers, LostVersion};
+use kith_store::paths::from_text;
+use kith_text::program::KITH;
+use kith_text::quantity;
 
 use super::call_and_print;
 use super::naming::{around, list};
@@ -50,23 +53,51 @@ pub fn conflicts(
 }
 
 pub fn resolve(client: &Client, args: &ResolveArgs) -> Result<(), CliError> {
-    let path = super::matching::one(client, &args.path)?;
+    let paths = args.paths.iter().map(|path| super::matching::all(client, path));
+    let paths = paths.collect::<Result<Vec<_>, _>>()?.concat();
     let keep = match args.keep {
-        Some(ConflictSide::Current) => Keep::Current,
-        Some(ConflictSide::Copy) => Keep::Copy,
-        Some(ConflictSide::Both) => Keep::Both,
-        None if args.merge => Keep::Merged,
-        None => {
-            let request = op::folder_conflict().with("path", path);
-            call_and_print(client, &request, args.json, |sides| {
-                table::conflict(sides, &local_zone())
-            })?;
-            return Ok(());
-        }
+        Some(ConflictSide::Current) => Some(Keep::Current),
+        Some(ConflictSide::Copy) => Some(Keep::Copy),
+        Some(ConflictSide::Both) => Some(Keep::Both),
+        None => args.merge.then_some(Keep::Merged),
     };
-    let ask = AskResolve { path, keep, if_unchanged: args.if_unchanged.clone() };
-    call_and_print(client, &op::resolve_conflict(&ask), args.json, |done| {
-        table::resolved(keep, done)
-    })?;
-    Ok(())
+    match (&paths[..], keep) {
+        ([path], keep) if !from_text(path).is_dir() => resolve_one(client, path, keep, args),
+        (_, Some(keep)) if args.if_unchanged.is_none() => {
+            resolve_all(client, &AskResolveAll { paths, keep }, args.json)
+        }
+        _ => Err(CliError::usage(
+            "nothing was changed",
+            "only a single conflict can be compared",
+            &format!(
+                "add --keep current, --keep copy or --merge for all; {KITH} folder conflicts lists them"
+            ),
+        )),
+    }
+}
+
+/// Without a choice, it only compares the sides.
+fn resolve_one(
+    client: &Client,
+    path: &str,
+    keep: Option<Keep>,
+    args: &ResolveArgs,
+) -> Result<(), CliError> {
+    let Some(keep) = keep else {
+        let request = op::folder_conflict().with("path", path);
+        let describe = |sides: &_| table::conflict(sides, &local_zone());
+        return call_and_print(client, &request, args.json, describe).map(drop);
+    };
+    let ask = AskResolve { path: path.into(), keep, if_unchanged: args.if_unchanged.clone() };
+    let describe = |done: &_| table::resolved(keep, done);
+    call_and_print(client, &op::resolve_conflict(&ask), args.json, describe).map(drop)
+}
+
+fn resolve_all(client: &Client, ask: &AskResolveAll, json: bool) -> Result<(), CliError> {
+    let describe = |all: &ResolvedAll| {
+        let each = String::from_iter(all.resolved.iter().map(|one| table::resolved(ask.keep, one)));
+        format!("{each}resolved {}\n", quantity(all.resolved.len() as u64, "conflict"))
+    };
+    let failed = call_and_print(client, &op::resolve_all(ask), json, describe)?.failed;
+    CliError::gravest(failed.into_iter().map(|problem| Err(CliError::from_daemon(problem))))
 }

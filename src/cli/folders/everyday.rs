@@ -47,6 +47,7 @@ pub fn sync(flags: &Flags, args: &SyncArgs, style: TerminalStyle) -> Result<(), 
             remedy,
         ));
     }
+    let access = FolderAccess::of(!args.read_only);
     let folder = match existing(&client, dir, false)? {
         Some(folder) => {
             check_mode(&folder, args.mode)?;
@@ -61,12 +62,41 @@ pub fn sync(flags: &Flags, args: &SyncArgs, style: TerminalStyle) -> Result<(), 
             }
             folder
         }
-        None => begin(&client, dir, args, &devices)?,
+        None => match begin(&client, dir, args, &devices)? {
+            Begun::Joined(folder) => folder,
+            Begun::Added(folder) => {
+                return share_new(&client, &folder, &devices, access, args.plain);
+            }
+        },
     };
-    let access = FolderAccess::of(!args.read_only);
     CliError::gravest(
         devices.iter().map(|device| share(&client, &folder, device, access, args.plain)),
     )
+}
+
+/// How a directory has become a folder.
+enum Begun {
+    Joined(Folder),
+    Added(Folder),
+}
+
+/// Offers a folder that was added for these devices. If none gets the offer, it is removed again.
+pub(super) fn share_new(
+    client: &Client,
+    folder: &Folder,
+    devices: &[Device],
+    access: FolderAccess,
+    plain: bool,
+) -> Result<(), CliError> {
+    let shared = devices.iter().map(|device| share(client, folder, device, access, plain));
+    let result = CliError::gravest(shared);
+    // An offer may stand although its result could not be printed, so the daemon is asked.
+    let is_unshared = |now: Folder| now.members.is_empty() && now.open_offers.is_empty();
+    if result.is_err() && is_unshared(naming::whole(client, folder.key())?) {
+        membership::take_back(client, folder.key())?;
+        print_note(&format!("removed {} again; its files stay", folder.name));
+    }
+    result
 }
 
 /// Takes the offer for a directory, or else adds it.
@@ -75,7 +105,7 @@ fn begin(
     dir: &Path,
     args: &SyncArgs,
     devices: &[Device],
-) -> Result<Folder, CliError> {
+) -> Result<Begun, CliError> {
     let needs_offer = devices.is_empty();
     let patience = if needs_offer { OFFER_ARRIVES_IN } else { Duration::ZERO };
     let offer = poll(patience, || offer_for(&client.call(&op::folders())?, dir))?;
@@ -84,7 +114,7 @@ fn begin(
         return if needs_offer || args.merge {
             Err(no_offer(client, dir)?)
         } else {
-            add(client, dir, args.mode)
+            add(client, dir, args.mode).map(Begun::Added)
         };
     };
     let is_named = devices.iter().any(|(_, id)| *id == offer.from.id);
@@ -136,7 +166,7 @@ fn begin(
         let options = FolderOptions { confirm_deletes: Some(true), ..FolderOptions::default() };
         control::set(client, &OneFolder { folder: folder.clone(), json: false }, options)?;
     }
-    naming::whole(client, &folder)
+    naming::whole(client, &folder).map(Begun::Joined)
 }
 
 fn offer_for(all: &Folders, dir: &Path) -> Result<Option<FolderOffer>, CliError> {

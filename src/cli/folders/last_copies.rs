@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
-use kith_api::folders::Folder;
+use kith_api::folders::{Folder, last_copies};
 use kith_api::op;
 use kith_api::shapes::HexId;
-use kith_text::quantity;
 
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
@@ -24,7 +23,7 @@ pub fn before_leaving(client: &Client) {
     flush(client);
     warn(client, |folder| {
         let unshared = folder.members.is_empty().then(|| "no other device has it".into());
-        let cost = unshared.or_else(|| cost_of_leaving(folder));
+        let cost = unshared.or_else(|| last_copies(folder));
         Vec::from_iter(cost.map(|cost| format!("{}: {cost}", folder.name)))
     });
 }
@@ -77,19 +76,4 @@ fn cost_of_removal(folder: &Folder, removed: &[HexId]) -> Vec<String> {
         costs.push(format!("files in {name} may then be only on this device"));
     }
     costs
-}
-
-/// What the members of a folder lose when this device leaves it.
-pub fn cost_of_leaving(folder: &Folder) -> Option<String> {
-    let safety = (!folder.members.is_empty()).then_some(&folder.safety)?;
-    match safety.only_here_paths.first() {
-        Some(first) => Some(format!(
-            "this device has the last copy of {}, such as {first}; the members do not get them",
-            quantity(safety.only_here, "file")
-        )),
-        None if folder.paused || folder.stopped.is_some() || !folder.left_out.is_empty() => {
-            Some("not all files were read, so this device may have the last copy of some".into())
-        }
-        None => None,
-    }
 }

@@ -103,7 +103,7 @@ fn register(client: &Client, dir: &Path, ask: &AskFolder) -> Result<FolderTicket
         warn_of_directory(client, &ask.path)?;
         return Ok(added);
     }
-    let left = client.reply(&op::leave_folder(&AskLeaveFolder { folder: ask.path.clone() }));
+    let left = take_back(client, &ask.path);
     let remedy = match left {
         Ok(_) => "choose a directory that the daemon can see",
         Err(_) => &format!(
@@ -111,6 +111,12 @@ fn register(client: &Client, dir: &Path, ask: &AskFolder) -> Result<FolderTicket
         ),
     };
     Err(CliError::new(Exit::Failed, format!("cannot use {}", ask.path), SANDBOXED.into(), remedy))
+}
+
+/// Leaves a folder that a command has added, but cannot use.
+pub(super) fn take_back(client: &Client, folder: &str) -> Result<(), CliError> {
+    let ask = AskLeaveFolder { folder: folder.to_owned(), dry_run: false };
+    client.call(&op::leave_folder(&ask)).map(drop)
 }
 
 /// Says what will not work on the disk of a new folder, and what the directory still excludes.
@@ -139,8 +145,11 @@ pub(super) fn tickets(client: &Client, folder: &Folder) -> Result<FolderTickets,
     client.call(&op::folder_ticket(&AskAboutFolder { folder: folder.key().to_owned() }))
 }
 
-pub fn leave(client: &Client, folder: &str) -> Result<(), CliError> {
+pub fn leave(client: &Client, folder: &str, dry_run: bool) -> Result<(), CliError> {
     if let Some(replica) = replicas::hosted(client, folder)? {
+        if dry_run {
+            return print("this device would store no more of that backup; its files would stay\n");
+        }
         return replicas::leave(client, replica);
     }
     let found = whole(client, folder).map_err(|error| match error.exit() {
@@ -148,22 +157,10 @@ pub fn leave(client: &Client, folder: &str) -> Result<(), CliError> {
         Exit::Usage => error.ending(Exit::Failed),
         _ => error,
     })?;
-    let ask = AskLeaveFolder { folder: found.key().to_owned() };
+    let ask = AskLeaveFolder { folder: found.key().to_owned(), dry_run };
     let left = client.call(&op::leave_folder(&ask))?;
-    print(&format!("left the folder; its files stay in {}\n", sentence(&left.path)))?;
-    if let Some(cost) = super::last_copies::cost_of_leaving(&found) {
-        print_note(&format!("warning: {cost}"));
-    }
-    let writers = found.members.iter().filter(|one| one.writer && one.replica.is_none());
-    let writers = Vec::from_iter(writers.map(|one| one.label.clone()));
-    for replica in found.replicas().filter(|replica| replica.last_contact_ms.is_some()) {
-        let outlook = match &writers[..] {
-            [] => "has ended; it keeps what it has, so keep its recovery code".into(),
-            names => {
-                format!("goes on from {}, but no longer gets changes made here", first_few(names))
-            }
-        };
-        print_note(&format!("their backup on the encrypted replica {} {outlook}", replica.label));
-    }
+    let done = if dry_run { "would leave" } else { "left" };
+    print(&format!("{done} the folder; its files stay in {}\n", sentence(&left.path)))?;
+    left.consequences.iter().for_each(|line| print_note(&format!("warning: {line}")));
     Ok(())
 }

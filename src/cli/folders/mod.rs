@@ -28,7 +28,7 @@ pub use everyday::{restore, sync};
 use kith_api::folders::{Folder, FolderAccess, ReplicaAction};
 use kith_api::op;
 use kith_api::operation::Request;
-pub use naming::lookup;
+pub use naming::{around, lookup};
 pub use replicas::{after_removal, hosted_named};
 use serde::de::DeserializeOwned;
 pub use time::parse_time;
@@ -84,7 +84,7 @@ pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<
         FolderVerb::Members(one) => sharing::members(&client()?, one, style),
         FolderVerb::Accept(args) => sharing::accept(&client()?, args),
         FolderVerb::Decline { offer, json } => sharing::decline(&client()?, offer, *json),
-        FolderVerb::Leave { folder } => membership::leave(&client()?, folder),
+        FolderVerb::Leave { folder, dry_run } => membership::leave(&client()?, folder, *dry_run),
         FolderVerb::Versions { path, json } => {
             history::versions(&asking(Some(path), |_| true)?, path, *json, style)
         }

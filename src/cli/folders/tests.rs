@@ -44,7 +44,7 @@ fn an_unknown_name_or_an_impossible_date_reaches_no_folder() {
     let client = client(&fake);
     let one = OneFolder { folder: "nots".into(), json: false };
     assert_eq!(control::revert(&client, &one, false, true).unwrap_err().exit(), Exit::Usage);
-    assert_eq!(membership::leave(&client, "nots").unwrap_err().exit(), Exit::Failed);
+    assert_eq!(membership::leave(&client, "nots", false).unwrap_err().exit(), Exit::Failed);
     let args = RestoreArgs {
         id: None,
         from_read_only: false,

@@ -145,7 +145,7 @@ fn safety_lines(safety: &FolderSafety, now_ms: u64) -> Vec<(&'static str, String
 }
 
 fn only_here(safety: &FolderSafety, now_ms: u64) -> String {
-    let mut text = quantity(safety.only_here, "change");
+    let mut text = quantity(safety.only_here, "file");
     if let Some(since_ms) = safety.only_here_since_ms {
         text += &format!(", for {}", ago(since_ms, now_ms));
     }
@@ -488,12 +488,12 @@ mod tests {
             backup_ms: Some(1),
         };
         let lines = safety_lines(&safety, 600_001);
-        assert_eq!(lines[1].1, "5 changes, for 10 min: a\\n, b and others");
+        assert_eq!(lines[1].1, "5 files, for 10 min: a\\n, b and others");
         assert_eq!(lines[2].1, "confirmed 10 min ago");
         safety.only_here = 1;
-        assert_eq!(only_here(&safety, 600_001), "1 change, for 10 min, among a\\n, b");
+        assert_eq!(only_here(&safety, 600_001), "1 file, for 10 min, among a\\n, b");
         let all = [Folder { name: "notes".into(), safety, ..Folder::default() }];
-        assert!(at_risk(&all, 600_001).starts_with("notes: only here: 1 change"));
+        assert!(at_risk(&all, 600_001).starts_with("notes: only here: 1 file"));
         assert_eq!(at_risk(&all, 1_000), "");
     }
 

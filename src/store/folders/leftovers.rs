@@ -84,19 +84,24 @@ impl FolderStore {
         let site = self.site_or_error(id)?;
         site.open_marked()
             .map_err(|_| io::Error::other(format!("{} is missing", site.root.display())))?;
-        let mut conflicts = conflicts(&site)?;
+        let mut conflicts = conflicts(&site, "", LISTED_MAX + 1)?;
         let mut trash = trash(&site)?;
         let more = conflicts.len().max(trash.len()) > LISTED_MAX;
         conflicts.truncate(LISTED_MAX);
         trash.truncate(LISTED_MAX);
         Ok(Leftovers { conflicts, trash, more })
     }
+
+    /// All conflicts below a directory of a folder.
+    pub fn conflicts_below(&self, id: &FolderId, directory: &str) -> io::Result<Vec<LostVersion>> {
+        conflicts(&*self.site_or_error(id)?, directory, usize::MAX)
+    }
 }
 
-fn conflicts(site: &Site) -> io::Result<Vec<LostVersion>> {
+fn conflicts(site: &Site, directory: &str, most: usize) -> io::Result<Vec<LostVersion>> {
     let mut copies = BTreeMap::new();
-    let visited = site.tables().visit_rows(&site.id, "", |path, row| {
-        if is_conflict(path) && row.kind().has_content() && copies.len() <= LISTED_MAX {
+    let visited = site.tables().visit_rows(&site.id, directory, |path, row| {
+        if is_conflict(path) && row.kind().has_content() && copies.len() < most {
             copies.insert(path.to_owned(), row);
         }
     });

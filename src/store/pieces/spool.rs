@@ -1,9 +1,9 @@
-//! The copies of what `send -` has read from a pipe, and of databases that were sent while they were
-//! open: `spool/NUMBER/NAME` in the state directory. Until a pipe ends, the directory is `NUMBER.part`.
+//! The copies of what was sent from a pipe or a browser, and of databases that were sent while they
+//! were open: `spool/NUMBER/NAME` in the state directory. An unfinished one is in `NUMBER.part`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, OpenOptions};
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -34,8 +34,8 @@ impl Spool {
         Spool(state.join("spool"))
     }
 
-    /// Appends to a copy that has `at` bytes, and returns its path. An empty part ends it. A
-    /// copy that cannot be written is removed.
+    /// Appends to a copy that has `at` bytes, and returns its path. An empty part ends it. The last
+    /// part may be repeated, because its answer may be lost. A copy that cannot be written is removed.
     pub fn append(
         &self,
         number: u64,
@@ -54,10 +54,12 @@ impl Spool {
             return Err(io::Error::other("its name must not be a path"));
         }
         private::create_dir_all(&dir)?;
-        let mut file = OpenOptions::new().append(true).create_new(at == 0).open(&path)?;
-        if file.metadata()?.len() != at {
-            return Err(io::Error::other("a part is missing or repeated"));
+        let mut file =
+            OpenOptions::new().write(true).create(at == 0).truncate(false).open(&path)?;
+        if !(at..=at.saturating_add(part.len() as u64)).contains(&file.metadata()?.len()) {
+            return Err(io::Error::other("a part is missing or out of order"));
         }
+        file.seek(SeekFrom::Start(at))?;
         let written = if part.is_empty() {
             file.sync_all().and_then(|()| sync_dir_of(&path))
         } else if Space::at(&dir)?.usable() < part.len() as u64 {
@@ -154,8 +156,10 @@ mod tests {
         let spool = Spool::of(state.path());
         let [_, abandoned, _] =
             [1, 2, 3].map(|number| spool.append(number, "a", 0, b"text").unwrap());
+        let repeated = spool.append(1, "a", 0, b"text").unwrap();
+        assert_eq!(fs::read(repeated).unwrap(), b"text");
         for (name, at) in [("a", 0), ("a", 5), ("..", 0), ("", 0), ("../b", 0)] {
-            assert!(spool.append(1, name, at, b"more").is_err(), "{name} {at}");
+            assert!(spool.append(1, name, at, b"abc").is_err(), "{name} {at}");
         }
         let [sent, _unlisted] = [1, 3].map(|number| spool.append(number, "a", 4, b"").unwrap());
         let file = store.share(&sent, &|_, _| true).unwrap().known.file;

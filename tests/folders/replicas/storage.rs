@@ -10,13 +10,14 @@ use kith_mesh::NodeId;
 use kith_store::replicas::{HostChange, ReplicaStore};
 
 use super::{
-    KIB, STORE, address, directory, hosted, recover, replicate, replicated, share_encrypted,
-    take_recovered, try_recover, until_notice, visit,
+    KIB, STORE, address, directory, hosted, on_a_list, recover, replicate, replicated,
+    share_encrypted, take_recovered, try_recover, until_notice, visit,
 };
 use crate::common::{LONG, wait_until};
 use crate::folders::machine::{Machine, disk_use, mentions, names, noise, running, walk};
 use crate::folders::mounts::Disk;
 use crate::folders::sharing::assert_refused;
+use crate::folders::sharing::until_offered;
 
 #[test]
 #[ignore = "full: slow"]
@@ -283,4 +284,20 @@ fn a_directory_with_a_damaged_marker_is_not_taken_for_another_folder() {
     assert!(refusal.contains("no replica of this folder"), "{refusal}");
     vps.start();
     vps.folder(&["accept", "notes", STORE]);
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_backup_that_was_declined_can_be_offered_again() {
+    let [desk, nas] = running(["desk", "nas"]);
+    on_a_list(&desk, &[&nas]);
+    desk.add(&[]);
+    share_encrypted(&desk, &nas);
+    until_offered(&nas, 1);
+    nas.folder(&["decline", "notes"]);
+    desk.until("it knows", |status| mentions(&status["notices"], "has declined"));
+    share_encrypted(&desk, &nas);
+    until_offered(&nas, 1);
+    nas.folder(&["accept", "notes", STORE]);
+    visit(&desk, &nas);
 }

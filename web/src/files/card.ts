@@ -46,7 +46,7 @@ function buttonsOf(app: App, { id, file, incoming }: Entry, name: string): HTMLE
   const download = isIdle && waiting && button("Download", "small primary download", () => receive(waiting.with, waiting.message, waiting.ticket ?? ""));
   const local = !file ? [] : [
     // A private file that was received is served to nobody until it is sent on.
-    (file.served || (isComplete(file) && file.audience?.length === 0)) && button("Send to…", "small send", () => askWhoGets(app, id, { ...file, name })),
+    (file.served || (isComplete(file) && file.audience?.length === 0)) && button("Send to…", "small send", () => askWhoGets(app, { ...file, name })),
     isComplete(file) && button("Download in browser", "small save", () => save(file.path, name)),
     !isComplete(file) && isIdle && !waiting && button("Resume", "small resume", () => resume(file.ticket, file.path, name)),
     menu(`More actions for ${name}`, [

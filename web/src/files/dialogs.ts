@@ -7,7 +7,7 @@ import { type Field, formDialog, sheet, textIn } from "../dialog";
 import { muted } from "../dom";
 import { adviceBox } from "../members/parts";
 import { call } from "../operations";
-import { sendWhenShared } from "../send";
+import { sendPath } from "../send";
 import { attempt, said } from "../toast";
 import { visible } from "../words";
 
@@ -16,9 +16,9 @@ export function sharePath(app: App): void {
   const words = "The path is on the device that runs kith. It is not copied, so leave it unchanged until it is received.";
   formDialog("Send by path", words, [path, audienceField(app)], "Send", async (data) => {
     const to = recipientIn(data);
-    const { transfer } = await call("share", { path: textIn(data, "path"), ...(to ? { to } : {}) });
-    if (to) void attempt(sendWhenShared(app, transfer, to));
-    said(to ? "Preparing the file; keep this page open until it is sent" : "Preparing the file and its ticket");
+    if (to) void attempt(sendPath(app, to, textIn(data, "path")));
+    else await call("share", { path: textIn(data, "path") });
+    said(to ? "Preparing the file" : "Preparing the file and its ticket");
   }, "share");
 }
 

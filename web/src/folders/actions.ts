@@ -5,10 +5,11 @@ import { browseButton } from "../browse";
 import { confirmed, type Field, formDialog, sheet, textIn } from "../dialog";
 import { h } from "../dom";
 import { failureOf } from "../failure";
+import { call } from "../operations";
 import { withReplicas } from "../replicas/load";
 import type { Folder, FolderFix, FolderResult, FolderWaited, Reverted } from "../shapes";
 import { attempt, failed, said } from "../toast";
-import { count, size, visible } from "../words";
+import { capitalized, count, size, visible } from "../words";
 import { openHistory } from "./load";
 import { revertLine } from "./words";
 
@@ -65,7 +66,10 @@ export const purge: Action = async (folder, changed) => {
 };
 
 export const leave: Action = async (folder, changed) => {
-  const words = "This device stops syncing the folder. Its files stay here and on the other devices.";
+  const preview = await call("folders/leave", { folder: folder.path, dry_run: true }).catch(failed);
+  if (!preview) return;
+  const consequences = preview.consequences.map((line) => `${capitalized(visible(line, 600))}.`);
+  const words = ["This device stops syncing the folder. Its files stay here.", ...consequences].join(" ");
   if (!(await confirmed(`Remove ${nameOf(folder)} from kith?`, words, "Remove"))) return;
   await control("leave", { folder: folder.path }, changed, () => `Removed ${nameOf(folder)}; its files were kept`);
 };

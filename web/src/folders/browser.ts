@@ -84,6 +84,8 @@ export class FileBrowser {
     this.#search.value = this.#place.search;
     this.#sort.value = this.#place.sort;
     this.#sort.hidden = this.#place.deleted !== "";
+    // It restores the whole directory, and not what a search has found.
+    this.#restore.hidden = this.#place.search !== "";
     this.#thumbnails?.stop();
     this.#thumbnails = this.#place.grid ? new Thumbnails() : undefined;
     this.#list.classList.toggle("grid", this.#place.grid !== "");

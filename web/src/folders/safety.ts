@@ -11,9 +11,9 @@ export function copiesLine(safety: FolderSafety, now = Date.now()): string {
 
 export function onlyHereLine(safety: FolderSafety, now = Date.now()): string {
   if (!safety.only_here) return "";
-  const { only_here: changes, only_here_since_ms: since } = safety;
-  const age = since ? `${changes > 1 ? ", the oldest" : ""} for ${ago(since, now)}` : "";
-  return `${count(changes, "change")} only on this device${age}`;
+  const { only_here: files, only_here_since_ms: since } = safety;
+  const age = since ? `${files > 1 ? ", the oldest" : ""} for ${ago(since, now)}` : "";
+  return `${count(files, "file")} only on this device${age}`;
 }
 
 /** The paths that the daemon names, and how many it leaves out. */

@@ -53,7 +53,7 @@ export function memberLine(member: MemberProgress, now = Date.now()): string {
     replica && "encrypted backup",
     replica?.disk?.same_disk && "on the same disk, so no second copy",
     replica?.disk ? (replica.disk.attached ? "connected" : "not connected") : member.presence,
-    typeof backlog !== "number" ? "backlog unknown" : backlog === 0 ? settled : `needs ${outdated ? "up to " : ""}${count(backlog, "change")}`,
+    typeof backlog !== "number" ? "backlog unknown" : backlog === 0 ? settled : `lacks ${outdated ? "up to " : ""}${count(backlog, "change")}`,
     member.failing > 0 && `cannot apply ${count(member.failing, "change")}`,
     member.differing > 0 && count(member.differing, "unpublished local change"),
     member.partial && "ignores or excludes some paths",

@@ -198,8 +198,8 @@ export class Thread {
   #delete(ids: string[] | null, mine: boolean): void {
     const name = this.#name();
     const [title, words] = ids
-      ? ["Delete this message?", "It is deleted on this device. A pending message is not sent."]
-      : [`Delete the conversation with ${name}?`, "All sent and received messages are deleted on this device."];
+      ? ["Delete this message?", "It is deleted on this device, with any of its files that you have not saved. A pending message is not sent."]
+      : [`Delete the conversation with ${name}?`, "All sent and received messages are deleted on this device, with any received files that you have not saved."];
     const fields = mine ? [{ name: "everywhere", label: `Also delete on ${name}, if unread`, kind: "check" } as const] : [];
     const who = this.#who;
     const dialog = formDialog(title, words, fields, "Delete", async (data) => {

@@ -8,11 +8,11 @@ use kith_mail::rows::InLetter;
 use kith_mesh::NodeId;
 use kith_pieces::deliveries::{DeliveryDirection, DeliveryKey};
 use kith_pieces::ticket::Ticket;
-use kith_text::size;
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::common::context::ApiContext;
 use crate::common::failure::Failure;
+use crate::files::attachments::name_in;
 use crate::messages::letters::{INBOX_BYTES, done};
 
 const CONVERSATIONS_MAX: usize = 4096;
@@ -132,8 +132,7 @@ fn tickets_in(letter: &InLetter) -> Vec<SentTicket> {
     let mut previous = "";
     for line in std::str::from_utf8(&letter.body).unwrap_or_default().lines() {
         for ticket in Ticket::all_in(line).into_iter().filter(|ticket| seen.insert(ticket.file)) {
-            // `send` writes "NAME (SIZE)" above each ticket.
-            let name = previous.strip_suffix(&format!(" ({})", size(ticket.bytes)));
+            let name = name_in(previous, &ticket);
             found.push(SentTicket {
                 from: letter.from,
                 message: letter.id,

@@ -111,6 +111,7 @@ pub const WORDS: &[(&str, &str)] = &[
     ("--target|--output|--dest|--out", "--to"),
     ("--target|--output|--dest|--to|--dir", "--out"),
     ("--time|--date|--as-of|--before", "--at"),
+    ("--reusable|--multi-use", "--uses 10"),
     ("--overwrite", "--force"),
     ("--read-data", "--all"),
     ("--stdin-filename|--filename", "--name"),

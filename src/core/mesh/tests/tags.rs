@@ -79,6 +79,17 @@ proptest! {
     }
 
     #[test]
+    fn a_payload_cannot_change_its_recipients(text in "(\\[tags (role=db)?\\] )?.*") {
+        let own = Tags::parse(["role=web", "zone=eu"]).unwrap();
+        for (conditions, is_for_us) in
+            [(&[][..], true), (&["role=web", "zone"], true), (&["role=web", "gpu"], false)]
+        {
+            let sent = topic::address(&TagFilter::parse(conditions).unwrap(), &text);
+            prop_assert_eq!(topic::addressed_to(&own, &sent), is_for_us.then_some(text.as_str()));
+        }
+    }
+
+    #[test]
     fn a_payload_cannot_change_its_topic(name in "[a-z][a-z.-]{0,9}", text in "(\\[topic .{0,2}\\] )?.*") {
         let name: Keyword = name.parse().unwrap();
         let joined = topic::join(&name, &text);

@@ -2,17 +2,21 @@
 //!
 //! PURE.
 
-use kith_api::shapes::Transfer;
 use kith_pieces::ticket::Ticket;
 use kith_text::program::KITH;
 use kith_text::size;
+
+use crate::shapes::Transfer;
 
 /// The default of `mail.body_bytes_max`.
 const MESSAGE_BYTES_MAX: usize = 64 << 10;
 
 /// The texts of as many messages as the files need, each with its files. The first has the words.
 /// The web UI shows a button in place of each ticket.
-pub fn compose<'a>(msg: Option<&str>, mut files: &'a [Transfer]) -> Vec<(String, &'a [Transfer])> {
+pub(super) fn compose<'a>(
+    msg: Option<&str>,
+    mut files: &'a [Transfer],
+) -> Vec<(String, &'a [Transfer])> {
     let mut messages = Vec::new();
     let mut lines = Vec::from_iter(msg.map(str::to_owned));
     while !files.is_empty() {
@@ -57,13 +61,15 @@ fn lines(text: &str) -> impl Iterator<Item = Line<'_>> {
     let mut lines = text.split('\n').peekable();
     std::iter::from_fn(move || {
         let line = lines.next()?;
-        let ticket = lines.next_if(|next| describes(line, next));
+        let describes = |next: &&str| next.parse().is_ok_and(|file| name_in(line, &file).is_some());
+        let ticket = lines.next_if(describes);
         Some(if ticket.is_some() { Line::File(line) } else { Line::Text(line) })
     })
 }
 
-fn describes(line: &str, ticket: &str) -> bool {
-    ticket.parse::<Ticket>().is_ok_and(|file| line.ends_with(&format!(" ({})", size(file.bytes))))
+/// The name of a file, if the line above its ticket has one.
+pub(super) fn name_in<'a>(line: &'a str, ticket: &Ticket) -> Option<&'a str> {
+    line.strip_suffix(&format!(" ({})", size(ticket.bytes)))
 }
 
 #[cfg(test)]
@@ -93,7 +99,7 @@ mod tests {
         let defaults = include_str!("../../../config/network/default.toml");
         assert!(defaults.contains(&format!("\nbody_bytes_max = {MESSAGE_BYTES_MAX}\n")));
         let ticket = Some(ticket().to_string());
-        let file = Transfer { bytes: 12, ticket, ..Transfer::from(&kith_api::samples::shared(1)) };
+        let file = Transfer { bytes: 12, ticket, ..Transfer::from(&crate::samples::shared(1)) };
         let files = vec![file; 2_000];
         let messages = compose(Some("hello"), &files);
         assert_eq!(messages.iter().map(|(_, files)| files.len()).sum::<usize>(), files.len());

@@ -1,0 +1,169 @@
+//! Sends files: shares them with one recipient, and then sends it their tickets in messages.
+
+use std::collections::VecDeque;
+use std::path::PathBuf;
+
+use actix_web::web;
+use kith_actors::messages::{PiecesView, Refused, Share};
+use kith_mesh::NodeId;
+use kith_pieces::event::TransferId;
+use kith_pieces::rows::TransferPhase;
+use kith_pieces::ticket::Ticket;
+use kith_text::first_few;
+use kith_text::program::KITH;
+use serde::{Deserialize, Serialize};
+
+use super::attachments::compose;
+use super::pieces::{AHEAD, check_replica, recipient};
+use crate::common::answers::{Answer, answer, to_its_end};
+use crate::common::context::ApiContext;
+use crate::common::failure::Failure;
+use crate::common::local_path::absolute;
+use crate::http::bodies::PATHS_BODY_BYTES_MAX;
+use crate::messages::letters::send_message;
+use crate::operation::operations;
+use crate::requests::AskPush;
+use crate::shapes::{Pushed, Transfer};
+
+const NOTHING_SENT: &str = "nothing was sent";
+
+operations! {
+    /// Sends files and directories to one device
+    ///
+    /// Responds once all are hashed and the messages with their tickets are on disk. If one cannot
+    /// be shared, no message is sent. The daemon finishes even if the client goes away.
+    send_files: post "/api/v1/send" (AskSend) -> SentFiles, patient, body_max(PATHS_BODY_BYTES_MAX);
+        [tag = "files"] 200 "the messages and their files", 404 "no node matches the recipient",
+        409 "the request was refused";
+}
+
+/// Body of `POST send`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct AskSend {
+    /// The recipient, as in `POST letters`.
+    pub to: String,
+    /// The absolute paths of the files and directories.
+    pub paths: Vec<String>,
+    /// Words for the recipient.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub text: Option<String>,
+    /// Whether the recipient may be an encrypted replica, which can then read the files.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub plain: bool,
+}
+
+/// Response to `POST send`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct SentFiles {
+    /// As many messages as the files need; at least one.
+    pub messages: Vec<MessageWithFiles>,
+}
+
+/// A message that was sent with files.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct MessageWithFiles {
+    /// The message, with the warnings about it and its files.
+    pub message: Pushed,
+    /// Its text, which has the tickets.
+    pub text: String,
+    /// The finished shares, in the order of the request.
+    pub files: Vec<Transfer>,
+}
+
+async fn send_files(context: web::Data<ApiContext>, body: web::Json<AskSend>) -> Answer<SentFiles> {
+    answer(to_its_end(async move { send(&context, body.into_inner()).await }).await?)
+}
+
+async fn send(context: &ApiContext, ask: AskSend) -> Result<SentFiles, Failure> {
+    if ask.paths.is_empty() {
+        return Err(Failure::usage("the request names no file", "set `paths`"));
+    }
+    let paths = ask.paths.iter().map(|path| absolute(path)).collect::<Result<_, _>>()?;
+    // The name is resolved once, so that all files and messages go to the same key.
+    let (to, mut warning) = recipient(context, &ask.to).await?;
+    let is_replica = check_replica(context, Some(to), ask.plain).await?;
+    let shared = share_all(context, paths, to).await?;
+    if let Some(file) = shared.iter().find(|file| is_replica && is_public(file)) {
+        let why = format!("{} is public, and an encrypted replica gets no public files", file.name);
+        let remedy = format!("run {KITH} forget FILE, and send it again");
+        return Err(Failure::refused(NOTHING_SENT, Refused { why }).trying(remedy));
+    }
+    let (mut messages, mut unsent) = (Vec::new(), &shared[..]);
+    for (text, files) in compose(ask.text.as_deref(), &shared) {
+        let push = AskPush { to: to.to_string(), text: Some(text.clone()), ..AskPush::default() };
+        let sent = send_message(context, push).await;
+        let mut message = sent.map_err(|failure| failure.also_trying(&forgetting(unsent)))?;
+        message.warnings.extend(warning.take());
+        message.warnings.extend(files.iter().filter(|file| is_public(file)).map(stays_public));
+        messages.push(MessageWithFiles { message, text, files: files.to_vec() });
+        unsent = &unsent[files.len()..];
+    }
+    Ok(SentFiles { messages })
+}
+
+/// Shares several files at a time. The first failure ends it.
+async fn share_all(
+    context: &ApiContext,
+    paths: Vec<PathBuf>,
+    to: NodeId,
+) -> Result<Vec<Transfer>, Failure> {
+    let (mut paths, mut running) = (paths.into_iter(), VecDeque::new());
+    let mut shared = Vec::new();
+    loop {
+        for path in paths.by_ref().take(AHEAD - running.len()) {
+            let what = format!("cannot share {}", path.display());
+            let begun = context.ask(Share { path, to: Some(to) }).await?;
+            running.push_back(begun.map_err(|why| Failure::refused(&what, why))?);
+        }
+        let Some(transfer) = running.pop_front() else { return Ok(shared) };
+        shared.push(until_shared(context, transfer).await?);
+    }
+}
+
+async fn until_shared(context: &ApiContext, number: TransferId) -> Result<Transfer, Failure> {
+    // The view is sorted by number, so a later transfer shows that this one is not still to come.
+    let from_it =
+        |view: &PiecesView| view.transfers.iter().find(|one| one.row.transfer >= number).cloned();
+    let has_ended = |view: &PiecesView| {
+        from_it(view).is_some_and(|one| one.row.transfer > number || one.row.phase.is_over())
+    };
+    let mut pieces = context.pieces.clone();
+    let ended = tokio::select! {
+        view = pieces.wait_for(|view| has_ended(view)) => view.ok().and_then(|view| from_it(&view)),
+        () = context.drain.wait() => None,
+    };
+    let ended = Transfer::from(&ended.ok_or_else(Failure::stopping)?);
+    let (what, why) = match ended.phase {
+        _ if ended.transfer != number => {
+            (NOTHING_SENT.to_owned(), format!("transfer {number} was removed from the list"))
+        }
+        TransferPhase::Done => return Ok(ended),
+        TransferPhase::Stopped => {
+            (format!("cannot share {}", ended.name), format!("transfer {number} was stopped"))
+        }
+        _ => (format!("cannot share {}", ended.name), ended.problem.unwrap_or_default()),
+    };
+    Err(Failure::refused(&what, Refused { why }))
+}
+
+/// Whether every member can download a shared file.
+fn is_public(file: &Transfer) -> bool {
+    let ticket = file.ticket.as_deref().and_then(|ticket| ticket.parse::<Ticket>().ok());
+    ticket.is_some_and(|ticket| ticket.hints.sender.is_none())
+}
+
+fn stays_public(file: &Transfer) -> String {
+    format!(
+        "{} was public already and stays public; to restrict it, run {KITH} forget FILE and send it again",
+        file.name
+    )
+}
+
+fn forgetting(unsent: &[Transfer]) -> String {
+    let names = first_few(&Vec::from_iter(unsent.iter().map(|file| file.name.clone())));
+    format!("{names} stays shared; to stop sharing it, run {KITH} forget FILE")
+}

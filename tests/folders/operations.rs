@@ -1,0 +1,48 @@
+//! An operation shows its consequences, offers only fixes that can work, and leaves nothing half done.
+
+use std::fs;
+
+use crate::folders::browsing::on_demand;
+use crate::folders::machine::{column, list, running};
+
+#[test]
+#[ignore = "full: slow"]
+fn a_preview_of_leaving_has_its_consequences_and_changes_nothing() {
+    let [desk, _lap] = on_demand(["desk", "lap"], &[("thesis", b"one")]);
+    desk.until("the laptop is a member", |status| !list(&status["members"]).is_empty());
+    desk.until("it is only here", |status| status["safety"]["only_here"] == 1);
+    let preview = desk.try_folder(&["leave", "notes", "--dry-run"]);
+    assert!(preview.stderr.contains("the last copy of 1 file, such as thesis"), "{preview:?}");
+    assert_eq!(desk.try_folder(&["leave", "notes"]).stderr, preview.stderr);
+    assert!(list(&desk.node().json("folders")["folders"]).is_empty());
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn mistaken_commands_lead_to_the_right_one_and_leave_no_folder() {
+    let [desk, nas] = running(["desk", "nas"]);
+    desk.write("thesis", "one");
+    crate::common::wait_until("a connection", || desk.node().linked(&nas.id));
+    for (command, hint) in [
+        (["sync", "notes/thesis", "nas"], "send FILE --to WHO"),
+        (["backup", "notes", "nas"], "members enable"),
+    ] {
+        let done = desk.node().ask(&command);
+        assert!(done.code == Some(1) && done.stderr.contains(hint), "{done:?}");
+        assert!(list(&desk.node().json("folders")["folders"]).is_empty(), "{command:?}");
+    }
+    desk.add(&[]);
+    assert!(desk.node().ask(&["status", "notes"]).stderr.contains("folder status notes"));
+    assert!(desk.node().ask(&["invite", "--reusable"]).stderr.contains("invite --uses 10"));
+    let search = desk.try_folder(&["ls", "notes", "--find", "*.odt"]);
+    assert_eq!((search.code, search.stderr.as_str()), (Some(0), ""));
+
+    // No device has this folder's files, so they cannot be downloaded again.
+    desk.until("it is read", |status| status["files"] == 1);
+    fs::rename(desk.at("notes"), desk.at("moved")).unwrap();
+    let notices = desk.until_state("missing")["notices"].take();
+    assert_eq!(
+        column(&notices[0]["fixes"], "effect"),
+        ["use its new location", "remove it from kith"]
+    );
+}
