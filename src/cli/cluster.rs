@@ -1,12 +1,13 @@
-//! The commands `tag` and `query`.
+//! The commands `shout`, `tag` and `query`.
 
 use kith_api::op;
 use kith_api::query::{AskQuery, QueryResult, QueryState};
+use kith_api::requests::AskShout;
 use kith_api::tags::{AskTags, OwnTags};
 use kith_text::program::KITH;
 use kith_text::{escape, first_few, quantity, tame};
 
-use super::args::{Flags, QueryArgs, TagArgs};
+use super::args::{Flags, QueryArgs, TagArgs, TagSelection};
 use super::client::{Client, parse};
 use super::daemon;
 use super::error::{CliError, Exit};
@@ -17,6 +18,23 @@ use super::terminal_style::print;
 
 /// Maximum width of an outcome.
 const RESULT_COLUMNS_MAX: usize = 300;
+
+pub fn shout(
+    client: &Client,
+    words: &[String],
+    topic: Option<&str>,
+    only: &TagSelection,
+) -> Result<(), CliError> {
+    let ask =
+        AskShout { text: words.join(" "), topic: topic.map(Into::into), tags: only.tags.clone() };
+    let told = client.call(&op::shout(&ask))?;
+    let outlook = if told.confirmed {
+        "to be relayed to all devices"
+    } else {
+        "but no device has confirmed it, so it may be lost"
+    };
+    print(&format!("sent on {}, {outlook}\n", quantity(told.links as u64, "connection")))
+}
 
 pub fn tag(flags: &Flags, args: &TagArgs) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);

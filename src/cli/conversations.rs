@@ -1,14 +1,15 @@
-//! The verbs of `letters` that are about whole conversations.
+//! `messages`, which lists, shows and deletes messages, and `relays`.
 
 use kith_api::requests::{AskDelete, Came};
-use kith_api::shapes::Correspondence;
+use kith_api::shapes::{Correspondence, Letter, Letters, Relays};
 use kith_api::{attachments, op};
 use kith_store::unix_ms;
 
-use super::args::{DeleteArgs, Flags, ReadArgs};
+use super::args::{DeleteArgs, Flags, LettersArgs, OneLetter, ReadArgs, ShowLive};
 use super::client::Client;
 use super::error::CliError;
 use super::letters::{acknowledge, json, print_note};
+use super::queries::live;
 use super::receive::tell_of_files;
 use super::terminal_style::{TerminalStyle, print, print_for_good, somebody_reads};
 use super::{daemon, table};
@@ -66,5 +67,25 @@ pub fn delete(flags: &Flags, args: &DeleteArgs) -> Result<(), CliError> {
     print(&match args.json {
         true => json(deleted, true)?,
         false => table::deleted(&deleted, args.everywhere),
+    })
+}
+
+/// Lists the sent messages, or shows one.
+pub fn list(client: &Client, args: &LettersArgs, style: TerminalStyle) -> Result<(), CliError> {
+    if let Some(OneLetter::Show { id, show }) = &args.one {
+        return live(client, &op::letter(id), *show, style, |letter: Letter, now, style| {
+            let graph = client.call(&op::graph())?;
+            Ok(table::letter(&letter, &graph, now, style))
+        });
+    }
+    let request =
+        op::letters().with_some("with", args.with.as_ref()).with_some("limit", args.limit);
+    let draw = |all: Letters, now, style| Ok(table::letters(&all, now, style));
+    live(client, &request, args.show, style, draw)
+}
+
+pub fn relays(client: &Client, show: ShowLive, style: TerminalStyle) -> Result<(), CliError> {
+    live(client, &op::relays(), show, style, |relays: Relays, _, style| {
+        Ok(table::relays(&relays, style))
     })
 }

@@ -14,7 +14,7 @@ use super::args::StatusArgs;
 use super::client::Client;
 use super::error::{CliError, Exit};
 use super::queries::{live, once};
-use super::terminal_style::TerminalStyle;
+use super::terminal_style::{TerminalStyle, print};
 use super::{folders, summary, table};
 
 pub fn status(client: &Client, args: &StatusArgs, style: TerminalStyle) -> Result<(), CliError> {
@@ -68,7 +68,7 @@ pub fn mute(
     problem: &str,
     muted: bool,
     for_s: Option<u32>,
-) -> Result<String, CliError> {
+) -> Result<(), CliError> {
     let done = client.call(&op::mute(&AskMute { problem: problem.into(), muted, for_s }))?;
-    Ok(table::muted(&done.problems, unix_ms()))
+    print(&format!("{}\n", table::muted(&done.problems, unix_ms())))
 }

@@ -10,11 +10,11 @@ pub mod args;
 mod bootstrap;
 mod client;
 mod cluster;
-mod commands;
 mod config;
 mod config_file;
 mod conversations;
 mod daemon;
+mod devices;
 mod doctor;
 mod error;
 mod files;
@@ -40,6 +40,7 @@ mod progress;
 mod queries;
 mod receive;
 mod reconnect;
+mod reload;
 mod send;
 mod setup;
 mod ssh;
@@ -48,13 +49,16 @@ mod table;
 mod terminal_style;
 mod time_zone;
 mod top;
+mod transfers;
 mod watch;
 
 pub use args::{Cli, Flags, Verb};
 use args::{LettersArgs, OneLetter};
 pub use bootstrap::local_bootstrap;
+use client::Client;
 pub use daemon::{start_line, state_dir};
 pub use error::{CliError, Exit};
+use kith_api::op;
 pub use offline::{LoadSettings, ValidSettings};
 pub(crate) use private_paths::private_paths;
 pub use program_name::{called, name_program, typed};
@@ -78,13 +82,19 @@ pub fn parse(words: impl IntoIterator<Item = std::ffi::OsString>) -> Result<Cli,
 /// Performs a verb, prints its result, and returns the exit status. `effective` loads the settings for the
 /// verbs that need no daemon.
 pub fn run(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Exit {
-    match perform(flags, verb, effective) {
+    match perform(flags, verb, effective, &|| daemon::find(flags).map(Client::to)) {
         Ok(()) => Exit::Done,
         Err(trouble) => trouble.report(),
     }
 }
 
-fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), CliError> {
+/// `client` finds the daemon, for the commands that need nothing else.
+fn perform(
+    flags: &Flags,
+    verb: &Verb,
+    effective: LoadSettings,
+    client: &dyn Fn() -> Result<Client, CliError>,
+) -> Result<(), CliError> {
     let style = terminal_style::TerminalStyle::of_stdout();
     match verb {
         Verb::Up(args) => setup::up(flags, args),
@@ -100,6 +110,8 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         Verb::Config { json, origin, running: false, .. } => {
             offline::config(&own_node::for_reading(flags), effective, *json, *origin, style)
         }
+        Verb::Config { json, origin, .. } => reload::running(&client()?, *json, *origin, style),
+        Verb::Reload => reload::reload(&client()?),
         Verb::Init { dir, state } => offline::init(flags, dir.as_deref(), state.as_deref()),
         Verb::Completions { shell } => manual::completions(*shell),
         Verb::Version => terminal_style::print(&args::command().render_version()),
@@ -115,11 +127,18 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         Verb::Open(args) => open::open(flags, args),
         Verb::Tag(args) => cluster::tag(flags, args).map_err(|error| error.in_json(args.json)),
         Verb::Query(args) => cluster::query(flags, args).map_err(|error| error.in_json(args.json)),
+        Verb::Shout { text, topic, only } => {
+            cluster::shout(&client()?, text, topic.as_deref(), only)
+        }
         Verb::Events(args) => hooks::events(flags, args),
         Verb::Hooks(args) => hooks::hooks(flags, args),
         Verb::Get { ticket, out, force, follow } => {
             files::get(flags, ticket, out.as_deref(), *force, follow)
         }
+        Verb::Transfers { stop: Some(transfer), .. } => transfers::stop(&client()?, *transfer),
+        Verb::Transfers { show, .. } => transfers::list(&client()?, *show, style),
+        Verb::Pieces { show } => transfers::pieces(&client()?, *show, style),
+        Verb::Forget { file } => transfers::forget(&client()?, file),
         Verb::Invite(args) => invite::invite(flags, args, style),
         Verb::Members(args) => members::members(flags, args, style),
         Verb::Remove(args) => members::remove(flags, args),
@@ -136,6 +155,8 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         Verb::Letters(LettersArgs { one: Some(OneLetter::Delete(args)), .. }) => {
             conversations::delete(flags, args)
         }
+        Verb::Letters(args) => conversations::list(&client()?, args, style),
+        Verb::Relays { show } => conversations::relays(&client()?, *show, style),
         Verb::Folder { verb } => folders::folder(flags, verb, style),
         Verb::Sync(args) => folders::sync(flags, args, style),
         Verb::Backup(args) => folders::backup(flags, args, style),
@@ -143,15 +164,35 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         Verb::Forward(args) => forward::forward(flags, args),
         Verb::Ssh { arguments } => forward::ssh(flags, arguments),
         Verb::Offer(args) => forward::offer(flags, args, style),
-        verb => {
-            let client = client::Client::to(daemon::find(flags)?);
-            if matches!(verb, Verb::Status(args) if !args.show.json) {
+        Verb::Forwards { json } => forward::list(&client()?, *json, style),
+        Verb::Folders { name, show } => {
+            folders::list::folders(&client()?, name.as_deref(), *show, style)
+        }
+        Verb::Status(args) => {
+            let client = client()?;
+            if !args.show.json {
                 setup::warn_of_listen_address(&own_node::for_reading(flags));
             }
-            match queries::show(&client, verb, style) {
-                Some(result) => result,
-                None => commands::run(&client, verb),
-            }
+            health::status(&client, args, style)
         }
+        Verb::Mute(args) => health::mute(&client()?, &args.problem, true, args.seconds),
+        Verb::Unmute { problem } => health::mute(&client()?, problem, false, None),
+        Verb::Peers { only, show } => devices::list(&client()?, only, *show, style),
+        Verb::Graph { format: Some(format), only, .. } => {
+            devices::export(&client()?, *format, only)
+        }
+        Verb::Graph { only, show, .. } => devices::graph(&client()?, only, *show, style),
+        Verb::Path { who, show } => devices::path(&client()?, who, *show, style),
+        Verb::Why { who, show } => devices::why(&client()?, who, *show, style),
+        Verb::Ping { who, json, watch } => devices::ping(&client()?, who, *json, *watch),
+        Verb::Connect { addr } => devices::connect(&client()?, addr),
+        Verb::Disconnect { who } => {
+            devices::change(&client()?, op::disconnect, who, "disconnected")
+        }
+        Verb::Pin { who } => devices::change(&client()?, op::pin, who, "pinned"),
+        Verb::Unpin { who } => devices::change(&client()?, op::unpin, who, "unpinned"),
+        Verb::Ban { who } => devices::ban(&client()?, who),
+        Verb::Unban { who } => devices::change(&client()?, op::unban, who, "unbanned"),
+        Verb::Serve { .. } => unreachable!("the caller starts the daemon itself"),
     }
 }

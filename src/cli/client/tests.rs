@@ -16,13 +16,18 @@ use serde_json::Value;
 
 use super::super::args::{Follow, LettersArgs, OneLetter, Progress, PullArgs, PushArgs};
 use super::super::args::{ShowLive, Verb};
-use super::super::terminal_style::{TerminalStyle, print};
-use super::super::{commands, files, letters, queries};
+use super::super::terminal_style::print;
+use super::super::{files, letters};
 use super::*;
 
 /// Starts an API on its own thread, which runs until the test process ends.
 fn api(fake: Fake) -> Client {
     Client::to(daemon(&fake).0)
+}
+
+fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
+    let flags = crate::cli::args::Flags::default();
+    crate::cli::perform(&flags, verb, crate::daemon::effective, &|| Ok(client.clone()))
 }
 
 /// Starts an API like [`api`], and also returns the [`Drain`] that stops it.
@@ -120,11 +125,11 @@ fn verbs_that_change_reach_the_daemon() {
         (Verb::Forget { file: "disc.iso".into() }, "forget aaaaaaaa"),
         (Verb::Reload, "reload"),
     ] {
-        commands::run(&client, &verb).unwrap_or_else(|t| panic!("{verb:?} {t:?}"));
+        run(&client, &verb).unwrap_or_else(|t| panic!("{verb:?} {t:?}"));
         assert_eq!(fake.asked.lock().unwrap().last().unwrap(), asked);
     }
     *fake.refuse.lock().unwrap() = true;
-    let refused = commands::run(&client, &Verb::Pin { who: who() }).unwrap_err();
+    let refused = run(&client, &Verb::Pin { who: who() }).unwrap_err();
     assert_eq!(refused.report(), Exit::Failed);
 }
 
@@ -162,18 +167,13 @@ fn verbs_that_show_find_their_answer() {
         Verb::Letters(one_letter("22222222", true)),
         Verb::Relays { show },
     ] {
-        assert_eq!(
-            queries::show(&client, &verb, TerminalStyle::default()),
-            Some(Ok(())),
-            "{verb:?}"
-        );
+        assert_eq!(run(&client, &verb), Ok(()), "{verb:?}");
     }
     let odd = Verb::Why { who: "no one/[::1]:1".into(), show: once };
-    let nobody = queries::show(&client, &odd, TerminalStyle::default()).unwrap().unwrap_err();
+    let nobody = run(&client, &odd).unwrap_err();
     assert_eq!(nobody.report(), Exit::Failed);
-    assert_eq!(queries::show(&client, &Verb::Reload, TerminalStyle::default()), None);
     let gone = Verb::Letters(one_letter("99999999", false));
-    let gone = queries::show(&client, &gone, TerminalStyle::default()).unwrap().unwrap_err();
+    let gone = run(&client, &gone).unwrap_err();
     assert_eq!(gone.report(), Exit::Failed);
 }
 

@@ -19,7 +19,7 @@ use crate::cli::args::ListArgs;
 use crate::cli::client::{Client, Download};
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
-use crate::cli::queries::{self, pretty};
+use crate::cli::queries::pretty;
 use crate::cli::table::ListingTable;
 use crate::cli::terminal_style::{TerminalStyle, print};
 use crate::cli::time_zone::local_zone;
@@ -45,7 +45,7 @@ pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), 
         show.watch || find.is_none() && sort.is_none() && is_name || is_replica
     };
     let Some(path) = path.as_ref().filter(|path| !is_status(path)) else {
-        return queries::folders(client, path.as_deref(), *show, style);
+        return super::list::folders(client, path.as_deref(), *show, style);
     };
     let is_name = known.folders.iter().any(|folder| folder.name == *path);
     let named = if is_name || offer.is_some() {
@@ -75,7 +75,7 @@ pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), 
     };
     matching::read(client, &named, first, |named, first| match first {
         Some(first) => print_listing(first, |after| page(named, after), args, style),
-        None => queries::folders(client, Some(path), *show, style),
+        None => super::list::folders(client, Some(path), *show, style),
     })
 }
 

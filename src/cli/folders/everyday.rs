@@ -25,7 +25,7 @@ use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
 use crate::cli::table::sentence;
 use crate::cli::terminal_style::{TerminalStyle, print};
-use crate::cli::{daemon, queries, reconnect};
+use crate::cli::{daemon, reconnect};
 
 /// How long an offer that was just made may take to arrive.
 const OFFER_ARRIVES_IN: Duration = Duration::from_secs(3);
@@ -36,7 +36,7 @@ pub(super) type Device = (String, HexId);
 pub fn sync(flags: &Flags, args: &SyncArgs, style: TerminalStyle) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
     let Some(dir) = &args.dir else {
-        return queries::folders(&client, None, ShowLive::default(), style);
+        return super::list::folders(&client, None, ShowLive::default(), style);
     };
     let devices = resolve(&client, args.devices.names())?;
     if args.read_only && devices.is_empty() {
@@ -58,7 +58,12 @@ pub fn sync(flags: &Flags, args: &SyncArgs, style: TerminalStyle) -> Result<(), 
                 ));
             }
             if devices.is_empty() {
-                return queries::folders(&client, Some(folder.key()), ShowLive::default(), style);
+                return super::list::folders(
+                    &client,
+                    Some(folder.key()),
+                    ShowLive::default(),
+                    style,
+                );
             }
             folder
         }

@@ -8,6 +8,7 @@ mod disks;
 mod everyday;
 mod history;
 pub mod last_copies;
+pub mod list;
 mod matching;
 mod membership;
 mod naming;
@@ -23,7 +24,6 @@ mod why;
 use std::path::Path;
 
 pub use backup::backup;
-pub use conflicts::conflicts_in;
 pub use everyday::{restore, sync};
 use kith_api::folders::{Folder, FolderAccess, ReplicaAction};
 use kith_api::op;
@@ -55,9 +55,7 @@ pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<
         folder.on_demand || !folder.freed.is_empty() || !folder.excluded.is_empty()
     };
     match verb {
-        FolderVerb::List { name, show } => {
-            super::queries::folders(&client()?, name.as_deref(), *show, style)
-        }
+        FolderVerb::List { name, show } => list::folders(&client()?, name.as_deref(), *show, style),
         FolderVerb::Ls(args) => {
             browsing::ls(&asking(args.path.as_ref().map(Path::new), is_partial)?, args, style)
         }

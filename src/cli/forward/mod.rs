@@ -21,6 +21,7 @@ pub use self::ssh::ssh;
 use super::args::{Flags, ForwardArgs, OfferArgs};
 use super::client::Client;
 use super::error::{CliError, Exit};
+use super::queries::once;
 use super::terminal_style::{TerminalStyle, print};
 use super::{daemon, table};
 
@@ -126,7 +127,7 @@ pub fn offer(flags: &Flags, args: &OfferArgs, style: TerminalStyle) -> Result<()
     let client = Client::to(daemon::find(flags)?);
     let Some(service) = &args.service else {
         let draw = |all| Ok(table::offers(&all, style));
-        return super::queries::once(client.reply(&op::forwards()), args.json, draw);
+        return once(client.reply(&op::forwards()), args.json, draw);
     };
     if args.stop {
         let offer = PortOffer::to_nodes(service, Vec::new()).map_err(|error| {
@@ -160,4 +161,9 @@ pub fn offer(flags: &Flags, args: &OfferArgs, style: TerminalStyle) -> Result<()
 
 fn audience(names: &[String]) -> String {
     if names.is_empty() { "all members".into() } else { escape(&names.join(", ")) }
+}
+
+/// `kith forwards`
+pub fn list(client: &Client, json: bool, style: TerminalStyle) -> Result<(), CliError> {
+    once(client.reply(&op::forwards()), json, |all| Ok(table::forwards(&all, style)))
 }
