@@ -1,58 +1,41 @@
 //! The definition of the command line.
 
-mod cluster;
-mod everyday;
-mod folders;
-mod forwards;
 mod guesses;
-mod health;
-mod help;
-pub mod hooks;
-mod letters;
-pub mod link;
-mod members;
-pub mod open;
+pub mod manual;
 mod overview;
-mod receive;
-mod replicas;
-mod setup;
 mod spellings;
-mod timeout;
 
 use std::any::TypeId;
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::path::PathBuf;
 
-use clap::builder::{OsStringValueParser, PathBufValueParser, TypedValueParser, ValueParser};
-use clap::{Arg, Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
+use clap::builder::{PathBufValueParser, TypedValueParser};
+use clap::{Arg, Command, CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::Shell;
-pub use folders::{
-    AcceptArgs, ConflictSide, FolderMode, FolderOptions, FolderVerb, ListArgs, ListOrder,
-    OneFolder, ResolveArgs, RestoreArgs, ShareArgs, SomePaths, WaitArgs,
-};
 use kith_os::shell::expand_home;
-use kith_settings::{Sources, process_environment};
-use kith_text::in_shell;
-use kith_text::typed::{bare, word};
-pub use letters::{DeleteArgs, LettersArgs, OneLetter, PullArgs, PushArgs, ReadArgs, SendArgs};
 
-pub use self::cluster::{QueryArgs, TagArgs, TagSelection};
-pub use self::everyday::{BackupArgs, Devices, RestoreOrRecoverArgs, SyncArgs};
-pub use self::forwards::{ForwardArgs, OfferArgs};
-pub use self::health::{MuteArgs, StatusArgs};
-pub use self::hooks::{EventsArgs, HooksArgs};
-pub use self::link::LinkArgs;
-pub use self::members::{
-    AdminArgs, InviteArgs, LeaveArgs, Limit, MembersArgs, MembersVerb, RemoveArgs, RenameArgs,
+use super::{
+    devices, doctor, files, folders, forwards, health, members, messages, settings, setup,
 };
-pub use self::open::OpenArgs;
-pub use self::receive::{MsgArgs, ReceiveArgs};
-pub use self::replicas::{
-    RecoverArgs, RejoinArgs, RemovedChanges, ReplicaArgs, ReplicaPolicy, VerifyArgs,
+use crate::cli::base::error::CliError;
+use crate::cli::base::flags::{Flags, RunFlags, ShowLive};
+use crate::cli::base::program_name::{called, typed};
+use crate::cli::devices::args::{GraphFormat, QueryArgs, TagArgs, TagSelection};
+use crate::cli::doctor::args::DoctorArgs;
+use crate::cli::files::args::link::LinkArgs;
+use crate::cli::files::args::{Follow, ReceiveArgs, SendArgs, transfer};
+use crate::cli::folders::args::FolderVerb;
+use crate::cli::folders::args::everyday::{self, BackupArgs, RestoreOrRecoverArgs, SyncArgs};
+use crate::cli::forwards::args::{ForwardArgs, OfferArgs};
+use crate::cli::health::args::{MuteArgs, StatusArgs};
+use crate::cli::hooks::args::{EventsArgs, HooksArgs};
+use crate::cli::members::args::{
+    InviteArgs, JoinArgs, LeaveArgs, MembersArgs, RemoveArgs, RenameArgs,
 };
-pub use self::setup::{ConfigVerb, LogsArgs, RelaunchArgs, StopArgs, TrialArgs, UpArgs};
-use super::error::CliError;
-use super::program_name::{called, typed};
+use crate::cli::messages::args::{LettersArgs, MsgArgs, PullArgs, PushArgs};
+use crate::cli::settings::args::ConfigVerb;
+use crate::cli::setup::args::{LogsArgs, RelaunchArgs, StopArgs, TrialArgs, UpArgs};
+use crate::cli::web_ui::args::OpenArgs;
 
 /// Joins your devices into one private, encrypted network without a server.
 ///
@@ -73,233 +56,35 @@ pub struct Cli {
 const EXITS: &str = "Exit status: 0 success, 1 failure, 2 invalid usage or configuration,\n\
      3 kith is not running, 4 timeout, 70 internal error.";
 
-/// Flags that may appear before or after the command.
-#[derive(Clone, Debug, Default, Args)]
-pub struct Flags {
-    /// Configuration directory, containing network/default.toml and network/PROFILE.toml
-    #[arg(short, long, value_name = "DIR", global = true, display_order = 900)]
-    pub config: Option<PathBuf>,
-    /// Profile to use; each has its own configuration and state
-    #[arg(short, long, value_name = "NAME", global = true, display_order = 900, value_parser = profile)]
-    pub profile: Option<String>,
-    /// Override a setting, such as network.controller.listen.port=9001 (repeatable)
-    #[arg(short, long, value_name = "KEY=VALUE", global = true, display_order = 900)]
-    pub set: Vec<String>,
-    /// Address of the daemon's control API, which it prints at startup
-    #[arg(long, value_name = "IP:PORT", global = true, help_heading = "Connection options")]
-    pub control: Option<String>,
-    /// API token; prefer KITH_TOKEN, because other users can see command lines
-    #[arg(long, value_name = "TOKEN", global = true, help_heading = "Connection options")]
-    pub token: Option<String>,
-    /// Settings for running a daemon.
-    #[command(flatten)]
-    pub running: RunFlags,
-    /// The variables of the system service that these flags name. They override those of this
-    /// process.
-    #[arg(skip)]
-    pub variables: Vec<(String, String)>,
-}
-
-/// Short forms of settings, for running.
-#[derive(Clone, Debug, Default, PartialEq, Args)]
-#[command(next_help_heading = "Daemon options")]
-pub struct RunFlags {
-    /// Seconds between pings to each connected device, or auto
-    #[arg(long, value_name = "SECONDS", allow_negative_numbers = true)]
-    pub period: Option<String>,
-    /// Port to listen on; 0 picks a free port
-    #[arg(long, value_name = "PORT", value_parser = port)]
-    pub port: Option<u16>,
-    /// Join the network of the device at this address: IP:port or host:port (repeatable)
-    #[arg(long, value_name = "ADDR", value_delimiter = ',')]
-    pub connect: Vec<String>,
-    /// This device's private key: a PEM file with an Ed25519, RSA or ECDSA key
-    #[arg(long, value_name = "FILE", value_parser = utf8_path())]
-    pub key: Option<String>,
-    /// Certificate for that key: a PEM file
-    #[arg(long, value_name = "FILE", value_parser = utf8_path())]
-    pub cert: Option<String>,
-}
-
-impl Flags {
-    /// The flags that choose settings and state, with a space before each flag.
-    pub fn of_node(&self) -> String {
-        let config = self.config.as_ref().map(|dir| format!(" -c {}", in_shell(dir.display())));
-        let profile = self.profile.as_ref().map(|profile| format!(" -p {}", in_shell(profile)));
-        let is_state =
-            |set: &&String| set.split_once('=').is_some_and(|(key, _)| key.trim() == "state.dir");
-        let state = self.set.iter().filter(is_state).map(|set| format!(" -s {}", in_shell(set)));
-        config.into_iter().chain(profile).chain(state).collect()
-    }
-
-    /// The flags that select the same daemon again, with a space before each flag. The secret token is replaced by a
-    /// placeholder.
-    pub fn finding(&self) -> String {
-        let control = self.control.as_ref().map(|addr| format!(" --control {}", in_shell(addr)));
-        let token = if self.token.is_some() { " --token TOKEN" } else { "" };
-        format!("{}{}{token}", self.of_node(), control.unwrap_or_default())
-    }
-
-    /// The sources of the settings for this command line.
-    pub fn sources(&self) -> Sources {
-        let mut given: Vec<(String, String, toml::Value)> = Vec::new();
-        let mut give = |flag: &str, key: &str, value: toml::Value| {
-            given.push((flag.to_owned(), key.to_owned(), value));
-        };
-        let running = &self.running;
-        if let Some(period) = &running.period {
-            let number = period.parse().map(toml::Value::Float);
-            give("--period", "network.period", number.unwrap_or_else(|_| period.as_str().into()));
-        }
-        if let Some(port) = running.port {
-            give("--port", "network.controller.listen.port", i64::from(port).into());
-        }
-        if !running.connect.is_empty() {
-            let addrs = running.connect.iter().cloned().map(toml::Value::String).collect();
-            give("--connect", "network.controller.target.connect", toml::Value::Array(addrs));
-        }
-        for (flag, key, path) in
-            [("--key", "network.key", &running.key), ("--cert", "network.cert", &running.cert)]
-        {
-            if let Some(path) = path {
-                give(flag, key, path.as_str().into());
-            }
-        }
-        let mut env = process_environment();
-        for (name, value) in &self.variables {
-            env.retain(|(other, _)| other != name);
-            env.push((name.clone(), value.into()));
-        }
-        Sources {
-            config_dir: self.config.clone(),
-            profile: self.profile.clone(),
-            env,
-            flags: given,
-            sets: self.set.clone(),
-            chosen: None,
-            draft: None,
-            working_dir: std::env::current_dir().ok(),
-        }
-        .at_home()
-    }
-
-    /// The arguments that start a daemon with these flags.
-    pub fn words(&self) -> Vec<OsString> {
-        let RunFlags { period, port, connect, key, cert } = &self.running;
-        let mut words = Vec::new();
-        // A flag and its value are joined with `=`, because the value may start with a dash.
-        let mut give = |flag: &str, value: &OsStr| {
-            let mut word = OsString::from(flag);
-            word.push("=");
-            word.push(value);
-            words.push(word);
-        };
-        if let Some(dir) = &self.config {
-            give("--config", dir.as_os_str());
-        }
-        let port = port.map(|port| port.to_string());
-        for (flag, value) in [
-            ("--profile", &self.profile),
-            ("--period", period),
-            ("--port", &port),
-            ("--key", key),
-            ("--cert", cert),
-        ] {
-            if let Some(value) = value {
-                give(flag, value.as_ref());
-            }
-        }
-        self.set.iter().for_each(|set| give("--set", set.as_ref()));
-        connect.iter().for_each(|addr| give("--connect", addr.as_ref()));
-        words
-    }
-}
-
-/// How a verb that shows what changes shows it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
-pub struct ShowLive {
-    /// Print JSON (with --watch: one line per change)
-    #[arg(long)]
-    pub json: bool,
-    /// Keep updating: every second on a terminal, otherwise after each change
-    #[arg(short, long)]
-    pub watch: bool,
-}
-
-/// What `graph` prints.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, serde::Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum GraphFormat {
-    /// d2lang.com
-    D2,
-    /// Graphviz
-    Dot,
-    /// mermaid.js.org
-    Mermaid,
-    /// JSON, as returned by the control API
-    Json,
-    /// SVG image
-    Svg,
-}
-
-/// How the progress of a transfer is shown, on stderr.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub enum Progress {
-    /// A progress line; without a terminal, at most one line per second
-    #[default]
-    Auto,
-    /// One JSON object per line, for each change and each error
-    Json,
-    /// No progress output
-    None,
-}
-
-/// How `share` and `get` wait for what they began.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
-pub struct Follow {
-    /// How to show progress on standard error
-    #[arg(long, value_name = "HOW", value_enum, default_value_t)]
-    pub progress: Progress,
-    /// Print the transfer number and return immediately
-    #[arg(long)]
-    pub no_wait: bool,
-    /// Stop waiting after this time, such as 10m, with exit status 4; the transfer continues in the background
-    #[arg(long, value_name = "DURATION", conflicts_with = "no_wait", value_parser = timeout::seconds)]
-    pub timeout: Option<u32>,
-    /// Print JSON
-    #[arg(long)]
-    pub json: bool,
-}
-
 /// The commands. WHO is a node id, its first 8 or more digits, a name, or IP:port.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub enum Verb {
     /// Create or join a network, and run kith as a service
-    #[command(after_help = setup::UP)]
+    #[command(after_help = setup::args::UP)]
     Up(UpArgs),
     /// Stop kith, and do not start it at boot
     Down(StopArgs),
     /// Restart kith, to apply settings or an upgrade
-    #[command(after_help = setup::RESTART)]
+    #[command(after_help = setup::args::RESTART)]
     Restart {
         /// Only check that it could start again
         #[arg(long)]
         dry_run: bool,
     },
     /// Show this device's status, and the problems of all devices
-    #[command(after_help = help::STATUS)]
+    #[command(after_help = health::args::STATUS)]
     Status(StatusArgs),
     /// Stop counting a known problem on this device
-    #[command(after_help = help::MUTE)]
+    #[command(after_help = health::args::MUTE)]
     Mute(MuteArgs),
     /// Count a muted problem again
-    #[command(after_help = help::MUTE)]
+    #[command(after_help = health::args::MUTE)]
     Unmute {
         /// The id that `status` shows, or a kind such as disk-full
         problem: String,
     },
     /// List the other devices, and whether they are online
-    #[command(name = "devices", visible_alias = "peers", after_help = help::PEERS)]
+    #[command(name = "devices", visible_alias = "peers", after_help = devices::args::PEERS)]
     Peers {
         /// The devices to show.
         #[command(flatten)]
@@ -309,7 +94,7 @@ pub enum Verb {
         show: ShowLive,
     },
     /// Print an invitation with which another device can join
-    #[command(after_help = members::INVITE)]
+    #[command(after_help = members::args::INVITE)]
     Invite(InviteArgs),
     /// Join a network with an invitation, and run the daemon in the foreground
     Join(JoinArgs),
@@ -332,7 +117,7 @@ pub enum Verb {
         show: ShowLive,
     },
     /// Manage synced folders: conflicts, history, access and options
-    #[command(after_help = help::FOLDER)]
+    #[command(after_help = folders::args::FOLDER)]
     Folder {
         /// The folder command
         #[command(subcommand)]
@@ -341,10 +126,10 @@ pub enum Verb {
     /// Send files or directories to a device
     Send(SendArgs),
     /// Download the files that were sent to this device
-    #[command(after_help = receive::RECEIVE)]
+    #[command(after_help = files::args::RECEIVE)]
     Receive(ReceiveArgs),
     /// Print a ticket for each file or directory, or with --link, a link for a phone
-    #[command(after_help = help::SHARE)]
+    #[command(after_help = files::args::SHARE)]
     #[command(mut_arg("link", |link| link.conflicts_with_all(["no_wait", "timeout"])))]
     Share {
         /// Files or directories
@@ -358,7 +143,7 @@ pub enum Verb {
         link: LinkArgs,
     },
     /// Download a shared file or directory, and print its path
-    #[command(after_help = help::GET)]
+    #[command(after_help = files::args::GET)]
     Get {
         /// A ticket printed by share, or a file id; - reads it from standard input
         #[arg(required = true, value_name = "TICKET")]
@@ -374,7 +159,7 @@ pub enum Verb {
         follow: Follow,
     },
     /// List sent and downloaded files with their progress
-    #[command(after_help = help::TRANSFERS)]
+    #[command(after_help = files::args::TRANSFERS)]
     Transfers {
         /// Stop this transfer; get resumes it later
         #[arg(long, value_name = "NR", conflicts_with_all = ["json", "watch"], value_parser = transfer)]
@@ -386,7 +171,7 @@ pub enum Verb {
     /// Send an encrypted message to a device, even if it is offline
     Msg(MsgArgs),
     /// Print unread messages
-    #[command(after_help = receive::INBOX)]
+    #[command(after_help = messages::args::INBOX)]
     Inbox(PullArgs),
     /// Send a message, with options for routing and expiry
     Push(Box<PushArgs>),
@@ -396,17 +181,17 @@ pub enum Verb {
     #[command(name = "messages", visible_alias = "letters")]
     Letters(LettersArgs),
     /// Log in to a device that offers port 22
-    #[command(after_help = help::SSH)]
+    #[command(after_help = forwards::args::SSH)]
     Ssh {
         /// The arguments of ssh: its options, WHO or USER@WHO, and a command
         #[arg(required = true, value_name = "ARGUMENT", allow_hyphen_values = true)]
         arguments: Vec<OsString>,
     },
     /// Forward a local TCP port to a port on another device
-    #[command(after_help = help::FORWARD)]
+    #[command(after_help = forwards::args::FORWARD)]
     Forward(ForwardArgs),
     /// Let other devices reach a TCP port here, such as 22 for ssh
-    #[command(after_help = help::OFFER)]
+    #[command(after_help = forwards::args::OFFER)]
     Offer(OfferArgs),
     /// List forwarded and offered ports with their connections
     Forwards {
@@ -419,26 +204,26 @@ pub enum Verb {
     /// Open the terminal UI: live devices, transfers, messages and log
     Top,
     /// Show or change the member list: admins and the recovery code
-    #[command(after_help = members::MEMBERS)]
+    #[command(after_help = members::args::MEMBERS)]
     Members(MembersArgs),
     /// Remove devices from the whole network, permanently
-    #[command(after_help = members::REMOVE)]
+    #[command(after_help = members::args::REMOVE)]
     Remove(RemoveArgs),
     /// Rename a device
-    #[command(after_help = members::RENAME)]
+    #[command(after_help = members::args::RENAME)]
     Rename(RenameArgs),
     /// Show or change this device's tags
-    #[command(after_help = cluster::TAG)]
+    #[command(after_help = devices::args::TAG)]
     Tag(TagArgs),
     /// Run a named hook on many devices, and print their answers
-    #[command(after_help = cluster::QUERY)]
+    #[command(after_help = devices::args::QUERY)]
     Query(QueryArgs),
     /// Print events as they happen
     Events(EventsArgs),
     /// List or test the commands that run on events
     Hooks(HooksArgs),
     /// Diagnose problems, and suggest fixes
-    #[command(after_help = help::DOCTOR)]
+    #[command(after_help = doctor::args::DOCTOR)]
     Doctor(DoctorArgs),
     /// Print the daemon's log
     Logs(LogsArgs),
@@ -461,7 +246,7 @@ pub enum Verb {
         throwaway: bool,
     },
     /// Print all settings, or get, set or unset one
-    #[command(after_help = help::CONFIG)]
+    #[command(after_help = settings::args::CONFIG)]
     Config {
         /// One setting.
         #[command(subcommand)]
@@ -498,7 +283,7 @@ pub enum Verb {
         watch: bool,
     },
     /// Show the route to a device, with the latency of each hop
-    #[command(after_help = help::PATH)]
+    #[command(after_help = devices::args::PATH)]
     Path {
         /// Device name, id (at least 8 digits), or IP:port
         who: String,
@@ -507,7 +292,7 @@ pub enum Verb {
         show: ShowLive,
     },
     /// Explain why a device is shown as online or offline
-    #[command(after_help = help::WHY)]
+    #[command(after_help = devices::args::WHY)]
     Why {
         /// Device name, id (at least 8 digits), or IP:port
         who: String,
@@ -516,7 +301,7 @@ pub enum Verb {
         show: ShowLive,
     },
     /// Show all nodes and connections of the network
-    #[command(after_help = help::GRAPH)]
+    #[command(after_help = devices::args::GRAPH)]
     Graph {
         /// Export the graph in this format
         #[arg(short, long, value_name = "FORMAT", conflicts_with_all = ["json", "watch"])]
@@ -535,7 +320,7 @@ pub enum Verb {
         show: ShowLive,
     },
     /// Stop sharing a file, or delete an unfinished download
-    #[command(after_help = help::FORGET)]
+    #[command(after_help = files::args::FORGET)]
     Forget {
         /// File name, id (at least 8 digits), or ticket
         file: String,
@@ -547,7 +332,7 @@ pub enum Verb {
         show: ShowLive,
     },
     /// Broadcast a short message to all online devices
-    #[command(after_help = help::SHOUT)]
+    #[command(after_help = devices::args::SHOUT)]
     Shout {
         /// The message, at most 16 KiB
         #[arg(required_unless_present = "topic")]
@@ -560,7 +345,7 @@ pub enum Verb {
         only: TagSelection,
     },
     /// Connect to the device at an address
-    #[command(after_help = help::CONNECT)]
+    #[command(after_help = devices::args::CONNECT)]
     Connect {
         /// IP:port or host:port
         addr: String,
@@ -571,7 +356,7 @@ pub enum Verb {
         who: String,
     },
     /// Trust a device
-    #[command(after_help = help::PIN)]
+    #[command(after_help = devices::args::PIN)]
     Pin {
         /// Device name, id (at least 8 digits), or IP:port
         who: String,
@@ -592,10 +377,10 @@ pub enum Verb {
         who: String,
     },
     /// Remove this device from the network, and stop kith
-    #[command(after_help = members::LEAVE)]
+    #[command(after_help = members::args::LEAVE)]
     Leave(LeaveArgs),
     /// Create the configuration files for a new profile
-    #[command(after_help = help::INIT)]
+    #[command(after_help = settings::args::INIT)]
     Init {
         /// Configuration directory, to pass to -c later [default: your user configuration, which needs no -c]
         dir: Option<PathBuf>,
@@ -604,7 +389,7 @@ pub enum Verb {
         state: Option<PathBuf>,
     },
     /// Print a shell completion script
-    #[command(after_help = help::COMPLETIONS)]
+    #[command(after_help = manual::COMPLETIONS)]
     Completions {
         /// The shell
         shell: Shell,
@@ -657,66 +442,6 @@ fn expanding_home(command: Command) -> Command {
     command.mut_args(expanding).mut_subcommands(expanding_home)
 }
 
-/// The arguments of `join`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
-pub struct JoinArgs {
-    /// The invitation; - reads it from standard input [default: prompt, which keeps it out of the process list]
-    #[arg(value_name = "INVITATION")]
-    pub line: Vec<String>,
-    /// Write the configuration without starting the daemon
-    #[arg(long)]
-    pub no_run: bool,
-    /// Leave this device's current network
-    #[arg(long)]
-    pub replace: bool,
-}
-
-/// The arguments of `doctor`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
-pub struct DoctorArgs {
-    /// Print JSON
-    #[arg(long)]
-    pub json: bool,
-    /// Write a diagnostic bundle for a bug report, without keys, tokens, secrets or messages
-    #[arg(long, value_name = "FILE")]
-    pub bundle: Option<PathBuf>,
-    /// Include the names of shared files in the bundle
-    #[arg(long, requires = "bundle")]
-    pub with_names: bool,
-    /// Instead, try kith on the disk of this directory, with two throwaway nodes [default: the current directory]
-    #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = ".", conflicts_with = "bundle")]
-    pub self_test: Option<PathBuf>,
-}
-
-fn port(text: &str) -> Result<u16, String> {
-    let typed = word(text);
-    let any = typed.eq_ignore_ascii_case("auto").then_some(0);
-    any.or_else(|| typed.parse().ok()).ok_or_else(|| "expected a number from 0 to 65535".into())
-}
-
-/// Accepts paths in UTF-8 only, since they become settings, which are text.
-fn utf8_path() -> ValueParser {
-    let text = |path: OsString| {
-        path.into_string().map_err(|_| "the path is not valid UTF-8; rename the file")
-    };
-    ValueParser::new(OsStringValueParser::new().try_map(text))
-}
-
-/// Checks the name of a profile. It must be a valid file name, because a file and a directory get this name.
-fn profile(text: &str) -> Result<String, String> {
-    let plain = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
-    if text.is_empty() || text.len() > 64 || text.starts_with('.') || !text.chars().all(plain) {
-        return Err("a profile name has 1 to 64 letters, digits, -, _ or . (not first)".into());
-    }
-    Ok(text.into())
-}
-
-/// Parses the number of a transfer, also in the form `transfer 7`.
-fn transfer(text: &str) -> Result<u64, String> {
-    let number = bare(text).trim_start_matches(|c: char| !c.is_ascii_digit() && c != '-');
-    number.parse().map_err(|_| "expected a transfer number, such as 7".into())
-}
-
 /// Fails if there are flags for running a daemon, but the verb runs none.
 pub(super) fn fits(cli: &Cli) -> Result<(), CliError> {
     let reads_settings = matches!(
@@ -742,10 +467,9 @@ pub(super) fn fits(cli: &Cli) -> Result<(), CliError> {
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
-
-    use super::super::{Exit, parse};
     use super::*;
+    use crate::cli::base::error::Exit;
+    use crate::cli::parse;
 
     fn read(line: &str) -> Result<Cli, Exit> {
         parse(line.split(' ').map(Into::into))

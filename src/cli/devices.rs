@@ -1,5 +1,9 @@
 //! The commands that show devices and their connections, and that change those.
 
+pub mod args;
+pub mod cluster;
+pub mod table;
+
 use kith_api::op;
 use kith_api::operation::Request;
 use kith_api::requests::{AskConnect, AskWho, Ping, Steered};
@@ -10,14 +14,14 @@ use kith_text::program::KITH;
 use kith_text::typed::name_part;
 use serde_json::Value;
 
-use super::args::{GraphFormat, ShowLive, TagSelection};
-use super::client::{Client, parse};
-use super::error::CliError;
-use super::queries::{live, once};
-use super::reconnect::{across_reconnect, check_connection};
-use super::table;
-use super::terminal_style::{TerminalStyle, print};
-use super::watch::{PERIOD, repeat};
+use self::args::{GraphFormat, TagSelection};
+use crate::cli::base::client::{Client, parse};
+use crate::cli::base::error::CliError;
+use crate::cli::base::flags::ShowLive;
+use crate::cli::base::output::{live, once};
+use crate::cli::base::reconnect::{across_reconnect, check_connection};
+use crate::cli::base::terminal_style::{TerminalStyle, print};
+use crate::cli::base::watch::{PERIOD, repeat};
 
 pub fn list(
     client: &Client,

@@ -1,4 +1,13 @@
-//! The verbs `share` and `get`, which start a transfer and wait for it.
+//! The commands for files. This module has `share` and `get`, which start a transfer and wait for it.
+
+pub mod args;
+pub mod link;
+mod pipe;
+mod progress;
+pub mod receive;
+pub mod send;
+pub mod table;
+pub mod transfers;
 
 use std::collections::VecDeque;
 use std::fs::{self, File};
@@ -23,13 +32,14 @@ use kith_text::{escape_to, in_shell, quantity};
 use serde::Serialize;
 use serde_json::Value;
 
-use super::args::{Flags, Follow, Progress};
-use super::client::{Client, wait_ms_until};
-use super::error::{CliError, Exit};
-use super::progress::ProgressDisplay;
-use super::queries::pretty;
-use super::terminal_style::print;
-use super::{daemon, interrupt, table};
+use self::args::{Follow, Progress};
+use self::progress::ProgressDisplay;
+use crate::cli::base::client::{Client, wait_ms_until};
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::output::pretty;
+use crate::cli::base::terminal_style::print;
+use crate::cli::base::{daemon, interrupt};
 
 /// Maximum width of a path or a line, in columns.
 const LINE_COLUMNS_MAX: usize = 4096;

@@ -1,5 +1,9 @@
 //! `status`, `mute` and `unmute`.
 
+pub mod args;
+mod summary;
+pub mod table;
+
 use kith_api::health::{AskMute, NetworkHealth, Problem};
 use kith_api::op;
 use kith_api::operation::Request;
@@ -10,12 +14,12 @@ use kith_text::in_shell;
 use kith_text::program::KITH;
 use serde::de::DeserializeOwned;
 
-use super::args::StatusArgs;
-use super::client::Client;
-use super::error::{CliError, Exit};
-use super::queries::{live, once};
-use super::terminal_style::{TerminalStyle, print};
-use super::{folders, summary, table};
+use self::args::StatusArgs;
+use crate::cli::base::client::Client;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::output::{live, once};
+use crate::cli::base::terminal_style::{TerminalStyle, print};
+use crate::cli::folders::naming;
 
 pub fn status(client: &Client, args: &StatusArgs, style: TerminalStyle) -> Result<(), CliError> {
     let Some(who) = &args.who else {
@@ -31,7 +35,7 @@ pub fn status(client: &Client, args: &StatusArgs, style: TerminalStyle) -> Resul
 
 /// Leads to the status of a folder, if that is what the name means.
 fn or_folder(client: &Client, name: &str, error: CliError) -> CliError {
-    match folders::around(client, name) {
+    match naming::around(client, name) {
         Ok(_) => error.trying(format!("for the folder: {KITH} folder status {}", in_shell(name))),
         Err(_) => error,
     }

@@ -1,5 +1,7 @@
 //! The commands `events` and `hooks`.
 
+pub mod args;
+
 use std::io::Write;
 use std::path::Path;
 
@@ -12,17 +14,19 @@ use kith_base::text::variant_name;
 use kith_store::unix_ms;
 use kith_text::program::KITH;
 use kith_text::typed::folded;
-use kith_text::{escape, tame, written};
+use kith_text::{escape, tame};
 use serde::Deserialize;
 
-use super::args::{EventsArgs, Flags, HooksArgs};
-use super::client::{Client, parse};
-use super::daemon;
-use super::error::{CliError, Exit};
-use super::letters::print_note;
-use super::table::{Cell, Color, Column, Table, ago};
-use super::terminal_style::{TerminalStyle, print};
-use super::time_zone::local_zone;
+use self::args::{EventsArgs, HooksArgs};
+use crate::cli::base::client::{Client, parse};
+use crate::cli::base::daemon;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::layout::{Cell, Color, Column, Table};
+use crate::cli::base::output::print_note;
+use crate::cli::base::terminal_style::{TerminalStyle, print};
+use crate::cli::base::time_zone::local_zone;
+use crate::cli::base::words::{ago, indented};
 
 /// Maximum width of a summary or a problem.
 const TEXT_COLUMNS_MAX: usize = 1000;
@@ -227,12 +231,4 @@ fn test(client: &Client, ask: &AskHookTest, json: bool) -> Result<(), CliError> 
         }
     }
     if tests.iter().all(|test| test.run.ok) { Ok(()) } else { Err(CliError::silent(Exit::Failed)) }
-}
-
-/// The output of a hook, safe to print.
-pub(super) fn indented(output: &str) -> String {
-    if output.is_empty() {
-        return String::new();
-    }
-    written(output).iter().map(|line| format!("  {line}\n")).collect()
 }

@@ -1,78 +1,51 @@
-//! The command line. Most verbs send one request to the control API and print the answer as a table or JSON.
+//! The command line. Most commands send one request to the API, and print the answer as a table or JSON.
 //!
-//! This module knows the API's types and how to find a daemon. It does not run actors or cores. Only `join` connects
-//! to other nodes, to redeem an invitation.
-//!
-//! Reading order: [`args`] (parsing), `daemon` (finding the daemon), `client` (requests), `table` (output),
-//! `files` and `letters` (long-running verbs), [`offline`] (verbs without a daemon).
+//! Each capability has a module, with its arguments in `args`, its commands beside them, and its
+//! output in `table`. All build on [`base`], and no two depend on each other. [`args`] joins their
+//! arguments into one command line, and [`run`] calls the command.
 
 pub mod args;
-mod bootstrap;
-mod client;
-mod cluster;
-mod config;
-mod config_file;
-mod conversations;
-mod daemon;
+mod base;
 mod devices;
 mod doctor;
-mod error;
 mod files;
 mod folders;
-mod forward;
+mod forwards;
 mod health;
 mod hooks;
-mod interrupt;
-mod invite;
-mod join;
-mod letters;
-mod link;
-mod manual;
 mod members;
-mod notify;
-pub mod offline;
-mod open;
-mod own_node;
-mod paste;
-mod private_paths;
-mod program_name;
-mod progress;
-mod queries;
-mod receive;
-mod reconnect;
-mod reload;
-mod send;
+mod messages;
+mod settings;
 mod setup;
-mod ssh;
-mod summary;
-mod table;
-mod terminal_style;
-mod time_zone;
 mod top;
-mod transfers;
-mod watch;
+mod web_ui;
 
-pub use args::{Cli, Flags, Verb};
-use args::{LettersArgs, OneLetter};
-pub use bootstrap::local_bootstrap;
-use client::Client;
-pub use daemon::{start_line, state_dir};
-pub use error::{CliError, Exit};
 use kith_api::op;
-pub use offline::{LoadSettings, ValidSettings};
-pub(crate) use private_paths::private_paths;
-pub use program_name::{called, name_program, typed};
-pub use setup::InPlaceRestart;
+use kith_store::runtime;
+
+pub use self::args::{Cli, Verb};
+use self::base::client::Client;
+pub use self::base::daemon::{start_line, state_dir};
+pub use self::base::error::{CliError, Exit};
+pub use self::base::flags::Flags;
+use self::base::own_node::profiles;
+use self::base::program_name::selecting_flags;
+pub use self::base::program_name::{called, typed};
+use self::messages::args::{LettersArgs, OneLetter};
+pub use self::settings::offline::{LoadSettings, ValidSettings};
+pub(crate) use self::settings::private_paths::private_paths;
+pub use self::setup::bootstrap::local_bootstrap;
+pub use self::setup::in_place::InPlaceRestart;
 
 /// Parses the command line. If this returns `Err`, the help, the version or the error is already printed.
 pub fn parse(words: impl IntoIterator<Item = std::ffi::OsString>) -> Result<Cli, Exit> {
     let mut words = Vec::from_iter(words);
     // `node` without arguments is the predecessors' bootstrap node.
-    if words.len() == 1 && called() == program_name::KITH {
+    if words.len() == 1 && called() == base::program_name::KITH {
         words.push("--help".into());
     }
     let cli = args::read(words).map_err(|said| {
-        terminal_style::print_usage(&said);
+        base::terminal_style::print_usage(&said);
         if said.use_stderr() { Exit::Usage } else { Exit::Done }
     })?;
     args::fits(&cli).map_err(|trouble| trouble.report())?;
@@ -82,7 +55,7 @@ pub fn parse(words: impl IntoIterator<Item = std::ffi::OsString>) -> Result<Cli,
 /// Performs a verb, prints its result, and returns the exit status. `effective` loads the settings for the
 /// verbs that need no daemon.
 pub fn run(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Exit {
-    match perform(flags, verb, effective, &|| daemon::find(flags).map(Client::to)) {
+    match perform(flags, verb, effective, &|| base::daemon::find(flags).map(Client::to)) {
         Ok(()) => Exit::Done,
         Err(trouble) => trouble.report(),
     }
@@ -95,83 +68,101 @@ fn perform(
     effective: LoadSettings,
     client: &dyn Fn() -> Result<Client, CliError>,
 ) -> Result<(), CliError> {
-    let style = terminal_style::TerminalStyle::of_stdout();
+    let style = base::terminal_style::TerminalStyle::of_stdout();
     match verb {
-        Verb::Up(args) => setup::up(flags, args),
+        Verb::Up(args) => setup::up::up(flags, args),
         Verb::Down(args) => setup::down(flags, *args),
         Verb::Stop(args) => setup::stop(flags, *args),
-        Verb::Restart { dry_run } => setup::restart(flags, *dry_run),
-        Verb::Trial(args) => setup::trial(flags, args),
-        Verb::Relaunch(args) => setup::relaunch(flags, args),
-        Verb::Logs(args) => setup::logs(flags, args),
+        Verb::Restart { dry_run } => setup::restart::restart(flags, *dry_run),
+        Verb::Trial(args) => setup::system::trial(flags, args),
+        Verb::Relaunch(args) => setup::restart::relaunch(flags, args),
+        Verb::Logs(args) => setup::logs::logs(flags, args),
         Verb::Uninstall(args) => setup::uninstall(flags, *args),
-        Verb::Check { json } => offline::check(&own_node::for_reading(flags), effective, *json),
-        Verb::Config { verb: Some(verb), .. } => config::config(flags, verb),
-        Verb::Config { json, origin, running: false, .. } => {
-            offline::config(&own_node::for_reading(flags), effective, *json, *origin, style)
+        Verb::Check { json } => {
+            settings::offline::check(&base::own_node::for_reading(flags), effective, *json)
         }
-        Verb::Config { json, origin, .. } => reload::running(&client()?, *json, *origin, style),
-        Verb::Reload => reload::reload(&client()?),
-        Verb::Init { dir, state } => offline::init(flags, dir.as_deref(), state.as_deref()),
-        Verb::Completions { shell } => manual::completions(*shell),
-        Verb::Version => terminal_style::print(&args::command().render_version()),
-        Verb::Man => manual::man(),
+        Verb::Config { verb: Some(verb), .. } => settings::config::config(flags, verb),
+        Verb::Config { json, origin, running: false, .. } => settings::offline::config(
+            &base::own_node::for_reading(flags),
+            effective,
+            *json,
+            *origin,
+            style,
+        ),
+        Verb::Config { json, origin, .. } => {
+            settings::reload::running(&client()?, *json, *origin, style)
+        }
+        Verb::Reload => settings::reload::reload(&client()?),
+        Verb::Init { dir, state } => {
+            settings::offline::init(flags, dir.as_deref(), state.as_deref())
+        }
+        Verb::Completions { shell } => args::manual::completions(*shell),
+        Verb::Version => base::terminal_style::print(&args::command().render_version()),
+        Verb::Man => args::manual::man(),
         Verb::Doctor(args) => doctor::doctor(flags, args, style),
         Verb::Share { paths, follow, link } if link.link => {
-            link::share(flags, paths, link, follow.json)
+            files::link::share(flags, paths, link, follow.json)
         }
         Verb::Share { paths, follow, .. } => files::share(flags, paths, follow),
-        Verb::Receive(args) if args.link.link => link::receive(args.out.as_deref(), &args.link),
-        Verb::Receive(args) => receive::receive(flags, args, style),
-        Verb::Msg(args) => send::msg(flags, args),
-        Verb::Open(args) => open::open(flags, args),
-        Verb::Tag(args) => cluster::tag(flags, args).map_err(|error| error.in_json(args.json)),
-        Verb::Query(args) => cluster::query(flags, args).map_err(|error| error.in_json(args.json)),
+        Verb::Receive(args) if args.link.link => {
+            files::link::receive(args.out.as_deref(), &args.link)
+        }
+        Verb::Receive(args) => files::receive::receive(flags, args, style),
+        Verb::Msg(args) => messages::msg(flags, args),
+        Verb::Open(args) => web_ui::open(flags, args),
+        Verb::Tag(args) => {
+            devices::cluster::tag(flags, args).map_err(|error| error.in_json(args.json))
+        }
+        Verb::Query(args) => {
+            devices::cluster::query(flags, args).map_err(|error| error.in_json(args.json))
+        }
         Verb::Shout { text, topic, only } => {
-            cluster::shout(&client()?, text, topic.as_deref(), only)
+            devices::cluster::shout(&client()?, text, topic.as_deref(), only)
         }
         Verb::Events(args) => hooks::events(flags, args),
         Verb::Hooks(args) => hooks::hooks(flags, args),
         Verb::Get { ticket, out, force, follow } => {
             files::get(flags, ticket, out.as_deref(), *force, follow)
         }
-        Verb::Transfers { stop: Some(transfer), .. } => transfers::stop(&client()?, *transfer),
-        Verb::Transfers { show, .. } => transfers::list(&client()?, *show, style),
-        Verb::Pieces { show } => transfers::pieces(&client()?, *show, style),
-        Verb::Forget { file } => transfers::forget(&client()?, file),
-        Verb::Invite(args) => invite::invite(flags, args, style),
+        Verb::Transfers { stop: Some(transfer), .. } => {
+            files::transfers::stop(&client()?, *transfer)
+        }
+        Verb::Transfers { show, .. } => files::transfers::list(&client()?, *show, style),
+        Verb::Pieces { show } => files::transfers::pieces(&client()?, *show, style),
+        Verb::Forget { file } => files::transfers::forget(&client()?, file),
+        Verb::Invite(args) => members::invite::invite(flags, args, style),
         Verb::Members(args) => members::members(flags, args, style),
-        Verb::Remove(args) => members::remove(flags, args),
-        Verb::Leave(args) => members::leave(flags, *args),
+        Verb::Remove(args) => members::remove::remove(flags, args),
+        Verb::Leave(args) => members::leave::leave(flags, *args),
         Verb::Rename(args) => members::rename(flags, args),
-        Verb::Join(args) => join::join(flags, args),
+        Verb::Join(args) => members::join::join(flags, args),
         Verb::Top => top::run(flags, style),
-        Verb::Push(args) => letters::push(flags, args),
-        Verb::Send(args) => send::send(flags, args),
-        Verb::Pull(args) | Verb::Inbox(args) => letters::pull(flags, args),
+        Verb::Push(args) => messages::push(flags, args),
+        Verb::Send(args) => files::send::send(flags, args),
+        Verb::Pull(args) | Verb::Inbox(args) => messages::pull(flags, args),
         Verb::Letters(LettersArgs { one: Some(OneLetter::Read(args)), .. }) => {
-            conversations::read(flags, args)
+            messages::conversations::read(flags, args)
         }
         Verb::Letters(LettersArgs { one: Some(OneLetter::Delete(args)), .. }) => {
-            conversations::delete(flags, args)
+            messages::conversations::delete(flags, args)
         }
-        Verb::Letters(args) => conversations::list(&client()?, args, style),
-        Verb::Relays { show } => conversations::relays(&client()?, *show, style),
+        Verb::Letters(args) => messages::conversations::list(&client()?, args, style),
+        Verb::Relays { show } => messages::conversations::relays(&client()?, *show, style),
         Verb::Folder { verb } => folders::folder(flags, verb, style),
-        Verb::Sync(args) => folders::sync(flags, args, style),
-        Verb::Backup(args) => folders::backup(flags, args, style),
-        Verb::Restore(args) => folders::restore(flags, args),
-        Verb::Forward(args) => forward::forward(flags, args),
-        Verb::Ssh { arguments } => forward::ssh(flags, arguments),
-        Verb::Offer(args) => forward::offer(flags, args, style),
-        Verb::Forwards { json } => forward::list(&client()?, *json, style),
+        Verb::Sync(args) => folders::everyday::sync(flags, args, style),
+        Verb::Backup(args) => folders::backup::backup(flags, args, style),
+        Verb::Restore(args) => folders::everyday::restore(flags, args),
+        Verb::Forward(args) => forwards::forward(flags, args),
+        Verb::Ssh { arguments } => forwards::ssh::ssh(flags, arguments),
+        Verb::Offer(args) => forwards::offer(flags, args, style),
+        Verb::Forwards { json } => forwards::list(&client()?, *json, style),
         Verb::Folders { name, show } => {
             folders::list::folders(&client()?, name.as_deref(), *show, style)
         }
         Verb::Status(args) => {
             let client = client()?;
             if !args.show.json {
-                setup::warn_of_listen_address(&own_node::for_reading(flags));
+                settings::listening::warn_of_listen_address(&base::own_node::for_reading(flags));
             }
             health::status(&client, args, style)
         }
@@ -195,4 +186,17 @@ fn perform(
         Verb::Unban { who } => devices::change(&client()?, op::unban, who, "unbanned"),
         Verb::Serve { .. } => unreachable!("the caller starts the daemon itself"),
     }
+}
+
+/// Sets the name and the flags with which messages suggest commands.
+pub fn name_program(line: &Cli) {
+    let is_daemon = matches!(line.verb, None | Some(Verb::Serve { .. }));
+    let mut flags = line.flags.clone();
+    // A command without flags would reach the user's own node instead of this temporary one.
+    if line.verb.is_none() && !profiles().is_empty() && base::daemon::state_dir(&flags).is_none() {
+        let own = runtime::own_dirs().next();
+        flags.set.extend(own.map(|dir| format!("state.dir={}", dir.display())));
+    }
+    let flags = if is_daemon { selecting_flags(&flags) } else { flags.finding() };
+    kith_text::program::set(typed(), flags);
 }

@@ -95,8 +95,8 @@ fn list(parent: &Command, groups: &[Group], with_aliases: bool) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::command;
     use super::*;
+    use crate::cli::args::command;
 
     fn names(groups: &[Group]) -> Vec<&'static str> {
         let mut names = Vec::from_iter(groups.iter().flat_map(|(_, names)| names.split(' ')));

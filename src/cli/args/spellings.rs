@@ -70,10 +70,11 @@ fn address(word: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::args;
 
     fn rewritten(line: &str) -> String {
         let words = Vec::from_iter(line.split(' ').map(OsString::from));
-        standardize(&super::super::command(), &words).join(" ".as_ref()).into_string().unwrap()
+        standardize(&args::command(), &words).join(" ".as_ref()).into_string().unwrap()
     }
 
     #[test]

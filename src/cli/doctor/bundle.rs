@@ -19,10 +19,12 @@ use kith_settings::load;
 use kith_text::escape_to;
 use serde_json::{Map, Value, json};
 
-use super::super::args::Flags;
-use super::super::client::{Client, Event, parse};
-use super::super::error::{CliError, Exit};
+use super::checks;
 use super::facts::{DaemonAnswer, Facts};
+use crate::cli::base::client::stream::Event;
+use crate::cli::base::client::{Client, parse};
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
 
 /// Written in place of removed text.
 const REMOVED: &str = "(removed)";
@@ -86,7 +88,7 @@ pub fn contents(flags: &Flags, facts: &Facts, client: Option<&Client>, with_name
         "about": about(with_names),
         "made_ms": facts.now_ms,
         "program": facts.program,
-        "doctor": super::checks::all(facts),
+        "doctor": checks::all(facts),
         "status": status,
         "peers": peers["peers"],
         "graph": graph,
@@ -303,9 +305,9 @@ mod tests {
 
     use kith_api::testing::TOKEN;
 
-    use super::super::super::daemon::Daemon;
     use super::*;
-    use crate::cli::client::tests::accept_request;
+    use crate::cli::base::client::tests::accept_request;
+    use crate::cli::base::daemon::Daemon;
 
     /// A client of a fake daemon whose event stream starts with `events` and then pauses.
     fn tells(events: String) -> Client {

@@ -11,7 +11,7 @@ pub use kith_os::inspect::{
 };
 use kith_settings::{Advertised, Switch};
 
-use super::super::error::Exit;
+use crate::cli::base::error::Exit;
 
 #[derive(Clone, Debug)]
 pub struct Facts {

@@ -4,25 +4,27 @@
 //! Reading order: [`facts`] (the data), `gather` (collecting it), [`checks`] (deriving results: pure),
 //! [`bundle`] (the file for bug reports). [`self_test`] makes its own checks.
 
-pub mod bundle;
-pub mod checks;
+pub mod args;
+mod bundle;
+mod checks;
 pub mod facts;
-mod gather;
+pub mod gather;
 pub mod self_test;
 mod values;
 
-pub use gather::probe;
 use kith_api::shapes::SCHEMA;
 use kith_base::text::variant_name;
 use kith_text::escape_to;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::args::{DoctorArgs, Flags};
-use super::error::{CliError, Exit};
-use super::queries::pretty;
-use super::table::{fold, painted};
-use super::terminal_style::{TerminalStyle, print};
+use self::args::DoctorArgs;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::layout::{fold, painted};
+use crate::cli::base::output::pretty;
+use crate::cli::base::own_node;
+use crate::cli::base::terminal_style::{TerminalStyle, print};
 
 const LINE_COLUMNS_MAX: usize = 300;
 /// Column at which the text of a check starts.
@@ -74,7 +76,7 @@ pub fn doctor(flags: &Flags, args: &DoctorArgs, style: TerminalStyle) -> Result<
         show(&checks)?;
         return verdict(&checks);
     }
-    let flags = &super::own_node::for_reading(flags);
+    let flags = &own_node::for_reading(flags);
     let (facts, client) = gather::gather(flags);
     let checks = checks::all(&facts);
     show(&checks)?;

@@ -11,15 +11,17 @@ use kith_store::unix_ms;
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::{folder_argument, in_shell};
 
+use super::args::everyday::BackupArgs;
+use super::args::replicas::ReplicaPolicy;
+use super::args::{FolderOptions, OneFolder};
 use super::everyday::{Device, added, existing, has_other_members, resolve, share, share_new};
-use super::{control, disks, membership, naming, preview};
-use crate::cli::args::{BackupArgs, Flags, FolderOptions, OneFolder, ReplicaPolicy};
-use crate::cli::client::Client;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::letters::print_note;
-use crate::cli::queries::pretty;
-use crate::cli::terminal_style::{TerminalStyle, print};
-use crate::cli::{daemon, table};
+use super::{control, disks, membership, naming, preview, table};
+use crate::cli::base::client::Client;
+use crate::cli::base::daemon;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::output::{pretty, print_note};
+use crate::cli::base::terminal_style::{TerminalStyle, print};
 
 /// How long `backup` waits for an upload, and for how many folders at a time.
 const UPLOAD_AWAITED_MS: u64 = 2_000;

@@ -12,17 +12,16 @@ use kith_os::shell::expand_home;
 use kith_text::program::KITH;
 use kith_text::{in_shell, size};
 
+use super::args::ListArgs;
 use super::history::time_ms;
-use super::matching;
 use super::naming::{inside, path_or_name};
-use crate::cli::args::ListArgs;
-use crate::cli::client::{Client, Download};
-use crate::cli::error::{CliError, Exit};
-use crate::cli::letters::print_note;
-use crate::cli::queries::pretty;
-use crate::cli::table::ListingTable;
-use crate::cli::terminal_style::{TerminalStyle, print};
-use crate::cli::time_zone::local_zone;
+use super::table::ListingTable;
+use super::{list, matching, replicas};
+use crate::cli::base::client::{Client, Download};
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::output::{pretty, print_note};
+use crate::cli::base::terminal_style::{TerminalStyle, print};
+use crate::cli::base::time_zone::local_zone;
 
 /// The largest page that the daemon gives.
 const PAGE: usize = 1_000;
@@ -41,11 +40,11 @@ pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), 
     // Without a path in a folder, this is another name of `folder list`.
     let is_status = |path: &&String| {
         let is_name = known.folders.iter().any(|folder| folder.name == **path);
-        let is_replica = super::hosted_named(&known, path).is_ok_and(|found| found.is_some());
+        let is_replica = replicas::hosted_named(&known, path).is_ok_and(|found| found.is_some());
         show.watch || find.is_none() && sort.is_none() && is_name || is_replica
     };
     let Some(path) = path.as_ref().filter(|path| !is_status(path)) else {
-        return super::list::folders(client, path.as_deref(), *show, style);
+        return list::folders(client, path.as_deref(), *show, style);
     };
     let is_name = known.folders.iter().any(|folder| folder.name == *path);
     let named = if is_name || offer.is_some() {
@@ -75,7 +74,7 @@ pub fn ls(client: &Client, args: &ListArgs, style: TerminalStyle) -> Result<(), 
     };
     matching::read(client, &named, first, |named, first| match first {
         Some(first) => print_listing(first, |after| page(named, after), args, style),
-        None => super::list::folders(client, Some(path), *show, style),
+        None => list::folders(client, Some(path), *show, style),
     })
 }
 

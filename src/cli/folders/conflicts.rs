@@ -8,15 +8,14 @@ use kith_store::paths::from_text;
 use kith_text::program::KITH;
 use kith_text::quantity;
 
-use super::call_and_print;
+use super::args::{ConflictSide, ResolveArgs};
 use super::naming::{around, list};
-use crate::cli::args::{ConflictSide, ResolveArgs};
-use crate::cli::client::Client;
-use crate::cli::error::CliError;
-use crate::cli::queries::pretty;
-use crate::cli::table;
-use crate::cli::terminal_style::{TerminalStyle, print};
-use crate::cli::time_zone::local_zone;
+use super::{call_and_print, matching, table};
+use crate::cli::base::client::Client;
+use crate::cli::base::error::CliError;
+use crate::cli::base::output::pretty;
+use crate::cli::base::terminal_style::{TerminalStyle, print};
+use crate::cli::base::time_zone::local_zone;
 
 /// The first conflicts of a folder. A stopped folder has none that could be resolved.
 pub fn conflicts_in(client: &Client, folder: &Folder) -> Result<Vec<LostVersion>, CliError> {
@@ -53,7 +52,7 @@ pub fn conflicts(
 }
 
 pub fn resolve(client: &Client, args: &ResolveArgs) -> Result<(), CliError> {
-    let paths = args.paths.iter().map(|path| super::matching::all(client, path));
+    let paths = args.paths.iter().map(|path| matching::all(client, path));
     let paths = paths.collect::<Result<Vec<_>, _>>()?.concat();
     let keep = match args.keep {
         Some(ConflictSide::Current) => Some(Keep::Current),

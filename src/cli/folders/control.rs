@@ -13,17 +13,17 @@ use kith_api::shapes::Shaped;
 use kith_text::program::KITH;
 use kith_text::size;
 
-use super::call_and_print;
+use super::args::{FolderOptions, OneFolder};
 use super::membership::MARKER;
 use super::naming::{SANDBOXED, absolute, around, is_missing, name_or_path, whole};
-use super::{disks, replicas};
-use crate::cli::args::{FolderOptions, OneFolder};
-use crate::cli::client::Client;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::members::prompt;
-use crate::cli::queries::pretty;
-use crate::cli::table::{folder_options, reverted, sentence};
-use crate::cli::terminal_style::print;
+use super::table::{folder_options, reverted};
+use super::{call_and_print, disks, replicas};
+use crate::cli::base::client::Client;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::output::pretty;
+use crate::cli::base::prompt;
+use crate::cli::base::terminal_style::print;
+use crate::cli::base::words::sentence;
 
 pub fn pause(client: &Client, one: &OneFolder) -> Result<(), CliError> {
     let ask = about(&around(client, &one.folder)?);

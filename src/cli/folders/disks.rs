@@ -19,16 +19,17 @@ use kith_text::pasted::find_all;
 use kith_text::program::KITH;
 use kith_text::{escape, in_shell, quantity, size};
 
+use super::args::FolderOptions;
+use super::args::everyday::BackupArgs;
 use super::backup::only;
 use super::naming::{SANDBOXED, absolute, is_missing};
 use super::sharing::shown_code;
-use crate::cli::args::{BackupArgs, FolderOptions};
-use crate::cli::client::Client;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::letters::print_note;
-use crate::cli::queries::pretty;
-use crate::cli::terminal_style::{TerminalStyle, print, print_aside};
-use crate::cli::{paste, table};
+use super::table;
+use crate::cli::base::client::Client;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::output::{pretty, print_note};
+use crate::cli::base::paste;
+use crate::cli::base::terminal_style::{TerminalStyle, print, print_aside};
 
 /// The interval at which the progress is read; once the files are written; and at which it is a
 /// line if there is no terminal.

@@ -13,19 +13,19 @@ use kith_text::program::{KITH, PROGRAM};
 use kith_text::typed::folded;
 use kith_text::{device_argument, folder_argument, in_shell};
 
+use super::args::everyday::{RestoreOrRecoverArgs, SyncArgs};
+use super::args::replicas::{RecoverArgs, ReplicaPolicy};
+use super::args::{AcceptArgs, FolderMode, FolderOptions, OneFolder, RestoreArgs};
 use super::naming::{self, absolute};
-use super::sharing::{ACCEPT, outcomes};
-use super::{control, history, membership, recover, sharing};
-use crate::cli::args::{
-    AcceptArgs, Flags, FolderMode, FolderOptions, OneFolder, RecoverArgs, ReplicaPolicy,
-    RestoreArgs, RestoreOrRecoverArgs, ShowLive, SyncArgs,
-};
-use crate::cli::client::{Client, poll};
-use crate::cli::error::{CliError, Exit};
-use crate::cli::letters::print_note;
-use crate::cli::table::sentence;
-use crate::cli::terminal_style::{TerminalStyle, print};
-use crate::cli::{daemon, reconnect};
+use super::sharing::{self, ACCEPT, outcomes};
+use super::{control, history, list, membership, recover};
+use crate::cli::base::client::{Client, poll};
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::{Flags, ShowLive};
+use crate::cli::base::output::print_note;
+use crate::cli::base::terminal_style::{TerminalStyle, print};
+use crate::cli::base::words::sentence;
+use crate::cli::base::{daemon, reconnect};
 
 /// How long an offer that was just made may take to arrive.
 const OFFER_ARRIVES_IN: Duration = Duration::from_secs(3);
@@ -36,7 +36,7 @@ pub(super) type Device = (String, HexId);
 pub fn sync(flags: &Flags, args: &SyncArgs, style: TerminalStyle) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
     let Some(dir) = &args.dir else {
-        return super::list::folders(&client, None, ShowLive::default(), style);
+        return list::folders(&client, None, ShowLive::default(), style);
     };
     let devices = resolve(&client, args.devices.names())?;
     if args.read_only && devices.is_empty() {
@@ -58,12 +58,7 @@ pub fn sync(flags: &Flags, args: &SyncArgs, style: TerminalStyle) -> Result<(), 
                 ));
             }
             if devices.is_empty() {
-                return super::list::folders(
-                    &client,
-                    Some(folder.key()),
-                    ShowLive::default(),
-                    style,
-                );
+                return list::folders(&client, Some(folder.key()), ShowLive::default(), style);
             }
             folder
         }

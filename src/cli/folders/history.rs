@@ -8,18 +8,17 @@ use kith_api::op;
 use kith_api::shapes::Shaped;
 use kith_text::{escape, first_few};
 
-use super::call_and_print;
-use super::naming::{SANDBOXED, absolute, around, inside, is_missing, name_or_path, path_or_name};
-use super::print_answer;
+use super::args::RestoreArgs;
+use super::naming::{
+    self, SANDBOXED, absolute, around, inside, is_missing, name_or_path, path_or_name,
+};
 use super::time::parse_time;
-use crate::cli::args::RestoreArgs;
-use crate::cli::client::Client;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::letters::print_note;
-use crate::cli::queries::pretty;
-use crate::cli::table;
-use crate::cli::terminal_style::{TerminalStyle, print};
-use crate::cli::time_zone::local_zone;
+use super::{call_and_print, control, matching, print_answer, selection, table};
+use crate::cli::base::client::Client;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::output::{pretty, print_note};
+use crate::cli::base::terminal_style::{TerminalStyle, print};
+use crate::cli::base::time_zone::local_zone;
 
 pub fn versions(
     client: &Client,
@@ -27,7 +26,7 @@ pub fn versions(
     json: bool,
     style: TerminalStyle,
 ) -> Result<(), CliError> {
-    for path in super::matching::all(client, path)? {
+    for path in matching::all(client, path)? {
         let request = op::folder_versions().with("path", path);
         call_and_print(client, &request, json, |all| table::versions(all, &local_zone(), style))?;
     }
@@ -85,7 +84,7 @@ pub fn restore(client: &Client, args: &RestoreArgs) -> Result<(), CliError> {
     let at_ms = args.at.as_deref().map(time_ms).transpose()?;
     let has_found = match &args.path {
         Some(path) if args.from_read_only => {
-            return super::control::restore_from_read_only(
+            return control::restore_from_read_only(
                 client,
                 &path_or_name(client, path)?,
                 args.json,
@@ -93,7 +92,7 @@ pub fn restore(client: &Client, args: &RestoreArgs) -> Result<(), CliError> {
         }
         Some(path) => {
             let mut has_found = false;
-            let paths = super::matching::all(client, path)?.into_iter();
+            let paths = matching::all(client, path)?.into_iter();
             CliError::gravest(paths.map(|path| {
                 restore_path(client, path, "", at_ms, args).map(|found| has_found |= found)
             }))?;
@@ -163,8 +162,8 @@ fn restore_path(
         return Err(CliError::new(Exit::Failed, what, String::new(), "").in_json(args.json));
     }
     if ask.to.is_some() {
-        let folders = super::naming::list(client)?;
-        let left_out = Vec::from_iter(super::selection::private_below(&folders, &[ask.path]));
+        let folders = naming::list(client)?;
+        let left_out = Vec::from_iter(selection::private_below(&folders, &[ask.path]));
         if !left_out.is_empty() {
             let names = first_few(&left_out);
             print_note(&format!(

@@ -6,9 +6,9 @@ use kith_api::folders::{Folder, last_copies};
 use kith_api::op;
 use kith_api::shapes::HexId;
 
-use crate::cli::client::Client;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::letters::print_note;
+use crate::cli::base::client::Client;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::output::print_note;
 
 /// A daemon that hangs must still be stopped.
 const FLUSH_AWAITED: Duration = Duration::from_secs(10);

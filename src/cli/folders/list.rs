@@ -6,12 +6,12 @@ use kith_api::op;
 use super::conflicts::conflicts_in;
 use super::naming::lookup;
 use super::replicas::hosted_named;
-use crate::cli::args::ShowLive;
-use crate::cli::client::{ASK_TIMEOUT, Client};
-use crate::cli::error::CliError;
-use crate::cli::queries::live;
-use crate::cli::table;
-use crate::cli::terminal_style::TerminalStyle;
+use super::table;
+use crate::cli::base::client::{ASK_TIMEOUT, Client};
+use crate::cli::base::error::CliError;
+use crate::cli::base::flags::ShowLive;
+use crate::cli::base::output::live;
+use crate::cli::base::terminal_style::TerminalStyle;
 
 /// Lists the folders, or shows one in detail.
 pub fn folders(

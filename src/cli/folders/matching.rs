@@ -7,9 +7,9 @@ use kith_api::op;
 use kith_text::first_few;
 
 use super::naming::{inside, path_or_name};
-use crate::cli::client::Client;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::letters::print_note;
+use crate::cli::base::client::Client;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::output::print_note;
 
 fn ask(client: &Client, paths: Vec<String>, deleted: bool) -> Result<Vec<PathMatches>, CliError> {
     Ok(client.call(&op::look_up_paths(&AskLookup { paths, deleted }))?.paths)

@@ -4,19 +4,18 @@ use std::path::Path;
 
 use kith_api::folders::{AskAboutFolder, AskFolder, AskLeaveFolder, Folder, FolderTickets};
 use kith_api::op;
-use kith_text::first_few;
-use kith_text::folder_argument;
 use kith_text::program::KITH;
+use kith_text::{first_few, folder_argument};
 
+use super::args::FolderMode;
 use super::naming::{SANDBOXED, absolute, is_missing, list, lookup, whole};
 use super::replicas;
-use crate::cli::args::FolderMode;
-use crate::cli::client::Client;
+use crate::cli::base::client::Client;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::output::print_note;
+use crate::cli::base::terminal_style::{TerminalStyle, print};
+use crate::cli::base::words::sentence;
 use crate::cli::doctor::self_test::folder_warnings;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::letters::print_note;
-use crate::cli::table::sentence;
-use crate::cli::terminal_style::{TerminalStyle, print};
 
 /// The directory that the daemon creates in every folder.
 pub const MARKER: &str = ".kith";

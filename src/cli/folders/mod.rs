@@ -1,44 +1,42 @@
 //! `node folder`: the commands for synced folders.
 
-mod backup;
+pub mod args;
+pub mod backup;
 mod browsing;
 mod conflicts;
 mod control;
 mod disks;
-mod everyday;
+pub mod everyday;
 mod history;
 pub mod last_copies;
 pub mod list;
 mod matching;
 mod membership;
-mod naming;
+pub mod naming;
 mod preview;
 mod recover;
-mod replicas;
+pub mod replicas;
 mod selection;
 mod sharing;
-mod time;
+pub mod table;
+pub mod time;
 mod wait;
 mod why;
 
 use std::path::Path;
 
-pub use backup::backup;
-pub use everyday::{restore, sync};
 use kith_api::folders::{Folder, FolderAccess, ReplicaAction};
 use kith_api::op;
 use kith_api::operation::Request;
-pub use naming::{around, lookup};
-pub use replicas::{after_removal, hosted_named};
 use serde::de::DeserializeOwned;
-pub use time::parse_time;
 
-use super::args::{Flags, FolderVerb};
-use super::client::{Client, Reply};
-use super::daemon;
-use super::error::CliError;
-use super::reconnect::check_members;
-use super::terminal_style::{TerminalStyle, print};
+use self::args::FolderVerb;
+use crate::cli::base::client::{Client, Reply};
+use crate::cli::base::daemon;
+use crate::cli::base::error::{self, CliError};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::reconnect::check_members;
+use crate::cli::base::terminal_style::{TerminalStyle, print};
 
 pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<(), CliError> {
     let client = || daemon::find(flags).map(Client::to);
@@ -124,7 +122,7 @@ pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<
             let action = if *new_code { ReplicaAction::NewCode } else { ReplicaAction::Rekey };
             replicas::control(&client()?, replicas, action)
         }
-        FolderVerb::Rejoin(args) => recover::rejoin(flags, args),
+        FolderVerb::Rejoin(args) => recover::rejoin::rejoin(flags, args),
         FolderVerb::Recover(args) => recover::recover(flags, args),
         FolderVerb::Set { one, options } => control::set(&client()?, one, *options),
     }
@@ -150,7 +148,7 @@ fn print_answer<T: DeserializeOwned>(
     let shown = if json { reply.pretty()? } else { describe(&answer) };
     match print(&shown) {
         // A closed pipe must not hide a failure that the caller finds in the answer.
-        Err(error) if error.exit() != super::Exit::Done => Err(error),
+        Err(error) if error.exit() != error::Exit::Done => Err(error),
         _ => Ok(answer),
     }
 }

@@ -12,8 +12,9 @@ use kith_text::in_shell;
 use kith_text::program::KITH;
 use kith_text::typed::folded;
 
-use crate::cli::client::Client;
-use crate::cli::error::{CliError, Exit};
+use super::{matching, replicas};
+use crate::cli::base::client::Client;
+use crate::cli::base::error::{CliError, Exit};
 
 /// The reason to give when the daemon has changed a directory and this process does not see the change.
 pub const SANDBOXED: &str = "the daemon sees a different directory at this path, probably because it is \
@@ -26,7 +27,7 @@ pub fn list(client: &Client) -> Result<Vec<Folder>, CliError> {
 /// The same, unless the text names an encrypted replica on this device.
 fn list_for(client: &Client, text: &str) -> Result<Vec<Folder>, CliError> {
     let all = client.call(&op::folders())?;
-    if super::hosted_named(&all, text)?.is_some() {
+    if replicas::hosted_named(&all, text)?.is_some() {
         let why =
             "this device is only its encrypted replica, and can set, leave or accept it again";
         return Err(CliError::usage(
@@ -63,11 +64,7 @@ pub fn whole(client: &Client, text: &str) -> Result<Folder, CliError> {
 /// The API's text for a folder's name, or else for a path, which need not exist.
 pub fn name_or_path(client: &Client, text: &str) -> Result<String, CliError> {
     let is_name = list(client)?.iter().any(|folder| folder.name == text);
-    if is_name {
-        Ok(text.to_owned())
-    } else {
-        super::matching::one(client, &expand_home(text.into()))
-    }
+    if is_name { Ok(text.to_owned()) } else { matching::one(client, &expand_home(text.into())) }
 }
 
 /// The API's text for a path, which need not exist. Unless the working directory is in a folder, a

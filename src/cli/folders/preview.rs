@@ -7,11 +7,11 @@ use kith_settings::load;
 use kith_store::folders::{BackupPreview, Omission, PreviewRules};
 use kith_text::{quantity, size};
 
-use crate::cli::args::Flags;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::private_paths::private_paths;
-use crate::cli::table::{folder_path, sentence};
-use crate::cli::terminal_style::print;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::terminal_style::print;
+use crate::cli::base::words::{folder_path, sentence};
+use crate::cli::settings::private_paths::private_paths;
 
 /// Maximum number of paths that each list shows.
 const SHOWN: usize = 20;

@@ -12,17 +12,20 @@ use kith_store::replicas::ReplicaError;
 use kith_text::program::KITH;
 use kith_text::{device_argument, folder_argument, quantity, size};
 
+use super::args::replicas::{RemovedChanges, ReplicaArgs, VerifyArgs};
+use super::args::{FolderOptions, OneFolder};
+use super::call_and_print;
 use super::naming::{absolute, lookup, whole};
 use super::sharing::new_code;
-use super::{call_and_print, parse_time};
-use crate::cli::args::{FolderOptions, OneFolder, RemovedChanges, ReplicaArgs, VerifyArgs};
-use crate::cli::client::{Client, poll};
-use crate::cli::error::{CliError, Exit};
-use crate::cli::letters::print_note;
-use crate::cli::members::prompt;
-use crate::cli::table::{hosted_policy, local_time, replica_results, sentence};
-use crate::cli::terminal_style::{print, print_aside};
-use crate::cli::time_zone::local_zone;
+use super::table::{hosted_policy, replica_results};
+use super::time::parse_time;
+use crate::cli::base::client::{Client, poll};
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::output::print_note;
+use crate::cli::base::prompt;
+use crate::cli::base::terminal_style::{print, print_aside};
+use crate::cli::base::time_zone::local_zone;
+use crate::cli::base::words::{local_time, sentence};
 
 /// How long the folders may take to learn of a removal.
 const REMOVAL_KNOWN_IN: Duration = Duration::from_secs(1);

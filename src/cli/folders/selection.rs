@@ -11,16 +11,15 @@ use kith_api::shapes::Shaped;
 use kith_text::program::KITH;
 use kith_text::{first_few, quantity, size};
 
-use super::call_and_print;
+use super::args::SomePaths;
 use super::matching::{look_up, targets};
-use super::naming::is_missing;
-use crate::cli::args::SomePaths;
-use crate::cli::client::Client;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::letters::print_note;
-use crate::cli::queries::pretty;
-use crate::cli::table::{self, sentence};
-use crate::cli::terminal_style::print;
+use super::naming::{self, is_missing};
+use super::{call_and_print, table};
+use crate::cli::base::client::Client;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::output::{pretty, print_note};
+use crate::cli::base::terminal_style::print;
+use crate::cli::base::words::sentence;
 
 /// Up to this many included paths are each listed, to tell their size.
 const SIZED_MAX: usize = 16;
@@ -99,7 +98,7 @@ pub fn include(client: &Client, args: &SomePaths) -> Result<(), CliError> {
             }
         }));
         let results = select(client, SelectRule::Include, &paths)?;
-        let left = Vec::from_iter(private_below(&super::naming::list(client)?, &paths));
+        let left = Vec::from_iter(private_below(&naming::list(client)?, &paths));
         if !left.is_empty() {
             let left = first_few(&left);
             print_note(&sentence(&format!(

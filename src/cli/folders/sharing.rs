@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
-use kith_api::folders::directory_name;
 use kith_api::folders::{
     AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, AskShareFolder, AskUnshareFolder,
-    FolderAccess, FolderOffer, FolderShared, ShareOutcome, quantity,
+    FolderAccess, FolderOffer, FolderShared, ShareOutcome, directory_name, quantity,
 };
 use kith_api::op;
 use kith_members::ListRole;
@@ -14,18 +13,20 @@ use kith_store::unix_ms;
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::{device_argument, escape, first_few, folder_argument, in_shell, size};
 
+use super::args::replicas::ReplicaPolicy;
+use super::args::{AcceptArgs, OneFolder, ShareArgs};
 use super::membership::{MARKER, warn_of_directory};
 use super::naming::{SANDBOXED, absolute, around, is_missing, whole};
-use super::recover::CODE_TITLE;
+use super::recover::source::CODE_TITLE;
+use super::table::{self, folder_members, hosted_policy};
 use super::{call_and_print, replicas};
-use crate::cli::args::{AcceptArgs, OneFolder, ReplicaPolicy, ShareArgs};
-use crate::cli::client::Client;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::letters::print_note;
-use crate::cli::members::prompt;
-use crate::cli::send::recipients::rejoined;
-use crate::cli::table::{self, folder_members, hosted_policy, sentence};
-use crate::cli::terminal_style::{TerminalStyle, print};
+use crate::cli::base::client::Client;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::output::print_note;
+use crate::cli::base::prompt;
+use crate::cli::base::recipients::rejoined;
+use crate::cli::base::terminal_style::{TerminalStyle, print};
+use crate::cli::base::words::sentence;
 
 pub const ACCEPT: &str = "folder accept ";
 const CODE_ADVICE: &str = "This backup recovery code is only for this folder and replica; the network has its own.\n\

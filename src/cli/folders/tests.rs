@@ -2,10 +2,10 @@
 
 use kith_api::testing::Fake;
 
+use super::args::{FolderMode, OneFolder, RestoreArgs, WaitArgs};
 use super::*;
-use crate::cli::Exit;
-use crate::cli::args::{FolderMode, OneFolder, RestoreArgs, WaitArgs};
-use crate::cli::client::tests::daemon;
+use crate::cli::base::client::tests::daemon;
+use crate::cli::base::error::Exit;
 
 const MODE: FolderMode =
     FolderMode { receive_only: false, confirm_deletes: false, gitignore: false, on_demand: false };

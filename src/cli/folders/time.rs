@@ -94,7 +94,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::cli::table::local_time;
+    use crate::cli::base::words::local_time;
 
     /// 2027-01-15 08:00:00 UTC.
     const NOW_MS: u64 = 1_800_000_000_000;

@@ -3,12 +3,12 @@
 use kith_api::folders::PathExplanation;
 use kith_api::op;
 
+use super::args::SomePaths;
 use super::call_and_print;
 use super::matching::{look_up, targets};
-use crate::cli::args::SomePaths;
-use crate::cli::client::Client;
-use crate::cli::error::CliError;
-use crate::cli::table::sentence;
+use crate::cli::base::client::Client;
+use crate::cli::base::error::CliError;
+use crate::cli::base::words::sentence;
 
 pub fn why(client: &Client, args: &SomePaths) -> Result<(), CliError> {
     CliError::gravest(look_up(client, &args.paths, true)?.into_iter().map(|found| {

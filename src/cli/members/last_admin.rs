@@ -4,10 +4,10 @@ use kith_api::members::Members;
 use kith_members::{ListRole, Standing};
 use kith_text::program::{KITH, PROGRAM};
 
-use super::prompt;
-use crate::cli::error::CliError;
-use crate::cli::join::NodeKey;
-use crate::cli::own_node::OwnNode;
+use super::join::redeem::NodeKey;
+use crate::cli::base::error::CliError;
+use crate::cli::base::own_node::OwnNode;
+use crate::cli::base::prompt;
 
 /// What the other members lose if this node leaves; none if nothing.
 pub fn warning(standing: &Standing) -> Option<String> {

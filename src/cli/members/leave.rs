@@ -12,14 +12,16 @@ use kith_mesh::peers::REFUSED_AS_REMOVED;
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::{device_argument, escape, first_few};
 
-use super::{last_admin, prompt, succession};
-use crate::cli::args::{Flags, LeaveArgs};
-use crate::cli::client::{Client, poll};
-use crate::cli::error::{CliError, Exit};
+use super::args::LeaveArgs;
+use super::{last_admin, succession};
+use crate::cli::base::client::{Client, poll};
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::terminal_style::{TerminalStyle, print, print_aside};
+use crate::cli::base::words::sentence;
+use crate::cli::base::{daemon, prompt};
 use crate::cli::folders::last_copies::before_leaving;
-use crate::cli::table::sentence;
-use crate::cli::terminal_style::{TerminalStyle, print, print_aside};
-use crate::cli::{daemon, ssh};
+use crate::cli::forwards::sessions;
 
 /// How long to wait until another device shows that it knows of the removal.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
@@ -34,7 +36,9 @@ const DIAL_AWAITED: Duration = Duration::from_secs(1);
 /// A removal is permanent, and released versions made none. So a script gets one only with `--yes`.
 pub fn leave(flags: &Flags, args: LeaveArgs) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
-    ssh::confirm_departure(flags, |warning| prompt::warn_unless_unattended(warning, args.yes))?;
+    sessions::confirm_departure(flags, |warning| {
+        prompt::warn_unless_unattended(warning, args.yes)
+    })?;
     let list = client.call(&op::list_members());
     let shared = list.as_ref().ok().filter(|list| has_others(list));
     let is_attended = TerminalStyle::of_stdout().is_for_people() && io::stdin().is_terminal();

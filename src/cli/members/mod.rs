@@ -1,10 +1,13 @@
 //! `kith members`, `kith remove` and `kith rename`.
 
-pub(super) mod last_admin;
-mod leave;
-pub(super) mod prompt;
-mod remove;
-pub(super) mod succession;
+pub mod args;
+pub mod invite;
+pub mod join;
+pub mod last_admin;
+pub mod leave;
+pub mod remove;
+pub mod succession;
+mod table;
 
 use kith_api::members::{AskAcceptList, AskAddMember, AskAdmin, AskRename, Members};
 use kith_api::op;
@@ -15,14 +18,13 @@ use kith_text::escape;
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::typed::joined;
 
-pub use self::leave::leave;
-pub use self::remove::remove;
-use super::args::{AdminArgs, Flags, MembersArgs, MembersVerb, RenameArgs};
-use super::client::Client;
-use super::error::CliError;
-use super::program_name::typed;
-use super::terminal_style::{TerminalStyle, print, print_aside, print_for_good};
-use super::{daemon, table};
+use self::args::{AdminArgs, MembersArgs, MembersVerb, RenameArgs};
+use crate::cli::base::client::Client;
+use crate::cli::base::error::CliError;
+use crate::cli::base::flags::Flags;
+use crate::cli::base::program_name::typed;
+use crate::cli::base::terminal_style::{TerminalStyle, print, print_aside, print_for_good};
+use crate::cli::base::{daemon, prompt};
 
 pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);

@@ -6,15 +6,18 @@ use kith_text::escape;
 use kith_text::program::KITH;
 use serde_json::json;
 
-use super::prompt;
-use crate::cli::args::{Flags, RemoveArgs};
-use crate::cli::client::Client;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::folders::{after_removal, last_copies, parse_time};
-use crate::cli::queries::pretty;
-use crate::cli::terminal_style::{print, print_aside};
-use crate::cli::time_zone::local_zone;
-use crate::cli::{daemon, table};
+use super::args::RemoveArgs;
+use super::table;
+use crate::cli::base::client::Client;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::output::pretty;
+use crate::cli::base::terminal_style::{print, print_aside};
+use crate::cli::base::time_zone::local_zone;
+use crate::cli::base::{daemon, prompt};
+use crate::cli::folders::last_copies;
+use crate::cli::folders::replicas::after_removal;
+use crate::cli::folders::time::parse_time;
 
 /// Removes devices after a confirmation, and reports who enforces that.
 pub fn remove(flags: &Flags, args: &RemoveArgs) -> Result<(), CliError> {

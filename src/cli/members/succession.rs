@@ -10,15 +10,13 @@ use kith_members::ListRole;
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::{escape, first_few};
 
-use crate::cli::client::{Client, poll};
-use crate::cli::error::{CliError, Exit};
-use crate::cli::table;
-use crate::cli::terminal_style::{print, print_aside, print_for_good};
+use crate::cli::base::client::{Client, poll};
+use crate::cli::base::error::CliError;
+use crate::cli::base::terminal_style::{print, print_aside, print_for_good};
+use crate::cli::folders;
 
 /// How long the new device waits for the whole member list.
 const LIST_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long a device that has just accepted a folder may take to appear as its member.
-const JOIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// The offers of folders count as complete when none has come for the first time, or after the
 /// second.
 const OFFERS_SETTLE: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(10));
@@ -123,32 +121,7 @@ pub fn arrive(client: &Client) -> Result<(), CliError> {
     if !offered.is_empty() {
         print(&format!("to get {}: {KITH} folder accept --all\n", first_few(&offered)))?;
     }
-    print(&table::inherited(&folders.inherited))
-}
-
-/// Fails if one of these devices is the successor of this one, and has not joined all its folders.
-pub fn check_handover(client: &Client, devices: &[String]) -> Result<(), CliError> {
-    let list = client.call(&op::list_members())?;
-    let is_named = |successor: &&Member| {
-        devices.iter().any(|who| client.call(&op::why(who)).is_ok_and(|one| one.id == successor.id))
-    };
-    let Some(successor) = list.successor().filter(is_named) else { return Ok(()) };
-    let mut missing = Vec::new();
-    poll(JOIN_TIMEOUT, || {
-        let mut folders = client.call(&op::folders())?.folders;
-        folders.retain(|folder| folder.members.iter().all(|member| member.id != successor.id));
-        missing = folders.iter().map(|folder| escape(&folder.name)).collect();
-        Ok(missing.is_empty().then_some(()))
-    })?;
-    if missing.is_empty() {
-        return Ok(());
-    }
-    let why = format!("{} does not have {}", escape(&successor.name), first_few(&missing));
-    let remedy = format!(
-        "run {KITH} folder share --all --with {} here, and there: {PROGRAM} folder accept --all",
-        successor.id.0.short()
-    );
-    Err(CliError::new(Exit::Failed, "cannot wait for all folders", why, &remedy))
+    print(&folders::table::inherited(&folders.inherited))
 }
 
 /// Warns of the folders that the successor of this device is not known to have completely.

@@ -14,9 +14,9 @@ use kith_settings::load;
 use kith_text::program::KITH;
 
 use super::preflight;
-use crate::cli::args::Flags;
-use crate::cli::error::CliError;
-use crate::cli::own_node::ENVIRONMENT_FILE;
+use crate::cli::base::error::CliError;
+use crate::cli::base::flags::Flags;
+use crate::cli::base::own_node::ENVIRONMENT_FILE;
 
 /// What a running daemon needs to start again.
 #[derive(Debug)]

@@ -11,13 +11,14 @@ use kith_os::unless_gone;
 use kith_store::log_file::{LOG_FILE, OLD_LOG_FILE};
 use kith_text::program::KITH;
 
+use super::args::LogsArgs;
 use super::runner::Runner;
-use crate::cli::args::{Flags, LogsArgs};
-use crate::cli::client::poll;
-use crate::cli::daemon;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::own_node::OwnNode;
-use crate::cli::terminal_style::print;
+use crate::cli::base::client::poll;
+use crate::cli::base::daemon;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::own_node::OwnNode;
+use crate::cli::base::terminal_style::print;
 
 /// Maximum number of bytes read from one file at once; more than the size at which the log is rotated.
 const READ_BYTES_MAX: u64 = 8 << 20;

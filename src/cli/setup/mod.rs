@@ -3,46 +3,39 @@
 //! Reading order: `up` (the steps), `profile` (the configuration), `runner` (service or background process),
 //! `preflight` and `restart` (replacing a running daemon), `system` (the system service), `logs`.
 
-mod in_place;
-mod logs;
+pub mod args;
+pub mod bootstrap;
+pub mod in_place;
+pub mod logs;
 mod preflight;
 mod profile;
-mod restart;
+pub mod restart;
 mod runner;
-mod system;
-mod up;
+pub mod system;
+pub mod up;
 mod upgrade;
 
 use kith_api::op;
 use kith_os::inspect::SystemdUnit;
 use kith_os::service::TRAITS;
-use kith_store::log_file::LOG_FILE;
 use kith_text::program::{KITH, PROGRAM};
 
-pub use self::in_place::InPlaceRestart;
-pub use self::logs::logs;
-pub use self::preflight::{listen_problem, listen_warning, warn_of_listen_address};
-pub use self::restart::{relaunch, restart};
+use self::args::StopArgs;
 use self::runner::{Runner, unit_command};
-pub use self::system::trial;
-pub use self::up::up;
-use super::args::{Flags, StopArgs};
-use super::client::Client;
-use super::config_file::shown;
-use super::error::{CliError, Exit};
-use super::own_node::OwnNode;
-use super::terminal_style::print;
-use super::{daemon, ssh};
+use crate::cli::base::client::Client;
+use crate::cli::base::config_file::shown;
+use crate::cli::base::daemon;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::own_node::OwnNode;
+use crate::cli::base::terminal_style::print;
 use crate::cli::folders::last_copies::before_stop;
-
-/// Whether `up` has started this node before.
-pub fn is_set_up(flags: &Flags) -> bool {
-    daemon::state_dir(flags).is_some_and(|dir| dir.join(LOG_FILE).exists())
-}
+use crate::cli::forwards::sessions;
+use crate::cli::members::last_admin;
 
 pub fn stop(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
-    ssh::confirm_stop(flags, args.yes)?;
+    sessions::confirm_stop(flags, args.yes)?;
     before_stop(&client);
     client.stop(&op::stop())?;
     print("stopped\n")
@@ -57,7 +50,7 @@ fn send_last_saves(flags: &Flags) {
 /// Stops the node, and keeps it from starting at boot.
 pub fn down(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
     let node = user_node(flags)?;
-    ssh::confirm_stop(&node.flags, args.yes)?;
+    sessions::confirm_stop(&node.flags, args.yes)?;
     let runner = Runner::of(&node)?;
     send_last_saves(&node.flags);
     let state = if runner.disable()? { "stopped" } else { "not running" };
@@ -72,8 +65,8 @@ pub fn down(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
 /// Stops the node and removes its service. Deletes none of the user's data.
 pub fn uninstall(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
     let node = user_node(flags)?;
-    ssh::confirm_stop(&node.flags, args.yes)?;
-    super::members::last_admin::confirm_stored(&node, args.yes)?;
+    sessions::confirm_stop(&node.flags, args.yes)?;
+    last_admin::confirm_stored(&node, args.yes)?;
     let runner = Runner::of(&node)?;
     send_last_saves(&node.flags);
     let mut text =

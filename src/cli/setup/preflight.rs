@@ -1,32 +1,32 @@
 //! Checks that a daemon could start with the current settings, while the old one still runs.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
 use kith_api::op;
-use kith_net::listening::bind;
 use kith_os::program::is_named;
-use kith_settings::{Loaded, load};
+use kith_settings::Loaded;
 use kith_store::identity::Identity;
 use kith_store::log_file::{LogFile, Streams};
 use kith_store::state_dir::StateDir;
 use kith_text::program::KITH;
 
-use crate::cli::args::Flags;
-use crate::cli::config_file::shown;
-use crate::cli::daemon;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::letters::print_note;
-use crate::cli::own_node::OwnNode;
+use super::{runner, system};
+use crate::cli::base::config_file::shown;
+use crate::cli::base::daemon;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::own_node::OwnNode;
+use crate::cli::settings::listening::{check_address, check_listener};
 
 /// Fails if the node is running, and could not start again.
 pub fn check(node: &OwnNode) -> Result<(), CliError> {
     let loaded = node.settings()?;
     if node.environment.is_some() {
-        return super::system::check(node);
+        return system::check(node);
     }
-    if super::runner::Runner::of(node).is_ok_and(|runner| runner.foreign_unit().is_some()) {
+    if runner::Runner::of(node).is_ok_and(|runner| runner.foreign_unit().is_some()) {
         // That daemon may have another user, and checks the rest itself.
         return Ok(());
     }
@@ -69,47 +69,6 @@ pub fn check_program(program: &Path, flags: &Flags) -> Result<(), CliError> {
         return Ok(());
     }
     Err(failed(&format!("{}; {}", output.status, String::from_utf8_lossy(&output.stderr).trim())))
-}
-
-/// Why a daemon could not listen on the configured IP address, at any port.
-pub fn listen_problem(loaded: &Loaded) -> Option<String> {
-    let is_specific = !loaded.settings.network.controller.listen.addr.ip.is_unspecified();
-    is_specific.then(|| check_listener(loaded, 0, &[]).err()).flatten()
-}
-
-/// [`listen_problem`] as a warning, because the settings may be meant for another machine. Invalid settings have none.
-pub fn listen_warning(flags: &Flags) -> Option<String> {
-    let problem = listen_problem(&load(&flags.sources()).ok()?)?;
-    Some(format!(
-        "the next start on this device would fail: {problem}; correct network.controller.listen.addr"
-    ))
-}
-
-pub fn warn_of_listen_address(flags: &Flags) {
-    if let Some(warning) = listen_warning(flags) {
-        print_note(&format!("warning: {warning}"));
-    }
-}
-
-fn check_listener(loaded: &Loaded, port: u16, listening: &[SocketAddr]) -> Result<(), String> {
-    let addr = &loaded.settings.network.controller.listen.addr;
-    let mut wanted = addr.at(port).map_err(|error| format!("cannot listen on {addr}: {error}"))?;
-    // The daemon also does without IPv6.
-    if wanted.ip().is_unspecified() {
-        wanted.set_ip(Ipv4Addr::UNSPECIFIED.into());
-    }
-    check_address(wanted, listening)
-}
-
-/// `released`: the addresses that the old daemon gives up.
-fn check_address(wanted: SocketAddr, released: &[SocketAddr]) -> Result<(), String> {
-    let mut probe = wanted;
-    if released.iter().any(|addr| addr.port() == wanted.port()) {
-        probe.set_port(0);
-    }
-    let place = if probe.port() == 0 { wanted.ip().to_string() } else { wanted.to_string() };
-    let bound = bind(probe).map(drop);
-    bound.map_err(|error| format!("cannot listen on {place}: {error}"))
 }
 
 fn check_key(loaded: &Loaded) -> Result<(), CliError> {

@@ -17,13 +17,13 @@ use kith_store::state_dir::{Durability, StateDir};
 use kith_text::program::KITH;
 
 use super::runner::Runner;
-use crate::cli::args::Flags;
-use crate::cli::client::Client;
-use crate::cli::config_file::{Draft, shown};
-use crate::cli::daemon;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::own_node::OwnNode;
-use crate::cli::terminal_style::print;
+use crate::cli::base::client::Client;
+use crate::cli::base::config_file::{Draft, shown};
+use crate::cli::base::daemon;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::own_node::OwnNode;
+use crate::cli::base::terminal_style::print;
 
 /// Exists in the state directory from the creation of a network until it has its member list, so that an interrupted
 /// `up` can finish. A network that was set up in another way never gets a list unasked: it would lock out its nodes.

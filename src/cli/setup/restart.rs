@@ -5,15 +5,16 @@ use kith_store::book_db::BOOK_FILE;
 use kith_store::lock_holder::lock_holder;
 use kith_store::log_file::{LogFile, Streams};
 
+use super::args::{RelaunchArgs, UpArgs};
 use super::runner::Runner;
 use super::up::{start, warn_if_open};
 use super::{existing_node, preflight, profile, system, upgrade};
-use crate::cli::args::{Flags, RelaunchArgs, UpArgs};
-use crate::cli::daemon;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::letters::print_note;
-use crate::cli::own_node::OwnNode;
-use crate::cli::terminal_style::print;
+use crate::cli::base::daemon;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::output::print_note;
+use crate::cli::base::own_node::OwnNode;
+use crate::cli::base::terminal_style::print;
 
 /// Completes the checks of a restart, and says how much they tell.
 fn rehearse(node: &OwnNode) -> Result<&'static str, CliError> {

@@ -19,16 +19,18 @@ use kith_text::program::KITH;
 use kith_text::{escape, in_shell};
 use sha2::{Digest, Sha256};
 
+use super::args::RelaunchArgs;
 use super::logs::LogReader;
 use super::{preflight, profile};
-use crate::cli::args::{Flags, RelaunchArgs};
-use crate::cli::client::{Client, poll};
-use crate::cli::config_file::shown;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::letters::print_note;
-use crate::cli::own_node::{HOME, OwnNode, user_config_dir};
-use crate::cli::program_name::selecting_flags;
-use crate::cli::{daemon, ssh};
+use crate::cli::base::client::{Client, poll};
+use crate::cli::base::config_file::shown;
+use crate::cli::base::daemon;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::output::print_note;
+use crate::cli::base::own_node::{HOME, OwnNode, user_config_dir};
+use crate::cli::base::program_name::selecting_flags;
+use crate::cli::forwards::sessions;
 
 /// How long a start may take. A large folder index on a slow disk needs most of it.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
@@ -102,7 +104,7 @@ impl<'a> Runner<'a> {
         // This comes first, because a restart may end this process and the user's last session.
         match manager.enable_autostart() {
             Autostart::NeedsCommand(command)
-                if !self.service.is_active(manager) && ssh::is_forwarded(&self.node.flags) =>
+                if !self.service.is_active(manager) && sessions::is_forwarded(&self.node.flags) =>
             {
                 let how = format!(
                     "in the background, because a service would end with your ssh session\n\
@@ -152,7 +154,7 @@ impl<'a> Runner<'a> {
         // Only the uptime tells the new daemon from the old one, and it counts whole seconds.
         let old = poll(ANSWER_TIMEOUT, || Ok(uptime().filter(|(seconds, _)| *seconds >= 2)))?;
         let (_, old) = old.ok_or_else(not_ready)?;
-        ssh::announce_restart(&self.node.flags);
+        sessions::announce_restart(&self.node.flags);
         let begun = Instant::now();
         old.reply(&op::restart()).map_err(|error| {
             let remedy = format!("to restart it unchecked: {}", unit_command(unit, "restart"));
@@ -253,7 +255,7 @@ impl<'a> Runner<'a> {
         let mut args = self.portable_flags(dir)?.words();
         args.extend(["relaunch".into(), "--running".into(), running.into()]);
         args.extend(manager.map(|_| "--service".into()));
-        ssh::announce_restart(&self.node.flags);
+        sessions::announce_restart(&self.node.flags);
         let log = LogReader::at_end(dir);
         let mut child = self.spawn(args)?;
         let exited = poll(RELAUNCH_TIMEOUT, || {

@@ -11,16 +11,17 @@ use kith_store::lock_holder::lock_holder;
 use kith_text::in_shell;
 use kith_text::program::KITH;
 
+use super::args::TrialArgs;
 use super::preflight;
-use crate::cli::args::{Flags, TrialArgs};
-use crate::cli::client::Client;
-use crate::cli::daemon::{self, Daemon, SERVICE_STATE};
-use crate::cli::error::{CliError, Exit};
-use crate::cli::join::environment_variables;
-use crate::cli::letters::print_note;
-use crate::cli::own_node::OwnNode;
-use crate::cli::ssh;
-use crate::cli::terminal_style::print;
+use crate::cli::base::client::Client;
+use crate::cli::base::daemon::{self, Daemon, SERVICE_STATE};
+use crate::cli::base::environment_file::environment_variables;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::output::print_note;
+use crate::cli::base::own_node::OwnNode;
+use crate::cli::base::terminal_style::print;
+use crate::cli::forwards::sessions;
 
 /// The running daemon of a service.
 struct Running {
@@ -98,7 +99,7 @@ pub fn trial(flags: &Flags, args: &TrialArgs) -> Result<(), CliError> {
 
 /// Restarts the service, or starts it. systemd completes that whatever becomes of this process.
 pub fn restart(node: &OwnNode) -> Result<(), CliError> {
-    ssh::announce_restart(&node.flags);
+    sessions::announce_restart(&node.flags);
     service(node).restart().map_err(|error| {
         let remedy = match is_root() {
             true => format!("{KITH} logs shows why"),

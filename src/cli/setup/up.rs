@@ -8,17 +8,18 @@ use kith_mesh::peers::LinkPhase;
 use kith_text::escape;
 use kith_text::program::KITH;
 
+use super::args::UpArgs;
 use super::runner::{Runner, unit_command};
 use super::{preflight, profile, system, upgrade};
-use crate::cli::args::{Flags, RunFlags, UpArgs};
-use crate::cli::client::{Client, poll};
-use crate::cli::error::{CliError, Exit};
-use crate::cli::join::Line;
-use crate::cli::letters::print_note;
+use crate::cli::base::client::{Client, poll};
+use crate::cli::base::daemon;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::{Flags, RunFlags};
+use crate::cli::base::output::print_note;
+use crate::cli::base::own_node::{HOME, OwnNode};
+use crate::cli::base::terminal_style::print;
+use crate::cli::members::join::{self, Line, waiting};
 use crate::cli::members::succession;
-use crate::cli::own_node::{HOME, OwnNode};
-use crate::cli::terminal_style::print;
-use crate::cli::{daemon, join};
 
 /// How long to wait for the first connection after joining.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(45);
@@ -106,7 +107,7 @@ pub fn start(node: OwnNode, invitation: Option<&Line>, args: &UpArgs) -> Result<
         return Ok(());
     }
     if invitation.is_some() {
-        let peers = wait_for_peers(&client, join::connect_command(&node.settings()?))?;
+        let peers = wait_for_peers(&client, waiting::connect_command(&node.settings()?))?;
         print(&format!("connected to {peers}\n"))?;
         return succession::arrive(&client);
     }

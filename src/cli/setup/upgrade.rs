@@ -6,9 +6,9 @@ use kith_api::shapes::{NodeState, Peer};
 use kith_mesh::record::is_outdated;
 use kith_text::escape;
 
-use crate::cli::daemon;
-use crate::cli::letters::print_note;
-use crate::cli::own_node::OwnNode;
+use crate::cli::base::daemon;
+use crate::cli::base::output::print_note;
+use crate::cli::base::own_node::OwnNode;
 
 /// Names the devices that will be out of reach, if the running daemon speaks protocol 1. No failure
 /// here may prevent the upgrade.

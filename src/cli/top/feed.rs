@@ -11,9 +11,9 @@ use kith_api::op;
 use kith_base::backoff;
 
 use super::news::{EventMeaning, News, interpret};
-use crate::cli::client::Client;
-use crate::cli::daemon::Daemon;
-use crate::cli::error::{CliError, Exit};
+use crate::cli::base::client::{Client, stream};
+use crate::cli::base::daemon::Daemon;
+use crate::cli::base::error::{CliError, Exit};
 
 /// Interval of requests.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -113,7 +113,7 @@ fn lose<T>(why: String, wake: &SyncSender<Wake>, to: &NewsSender<T>) -> Result<(
 
 /// Forwards events until the stream ends, and returns the reason.
 fn hear_all<T>(
-    events: impl Iterator<Item = std::io::Result<super::super::client::Event>>,
+    events: impl Iterator<Item = std::io::Result<stream::Event>>,
     wake: &SyncSender<Wake>,
     to: &NewsSender<T>,
 ) -> Result<String, Disconnected> {

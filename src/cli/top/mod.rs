@@ -7,11 +7,10 @@
 mod feed;
 mod model;
 mod news;
-mod screen;
-mod view;
-
 #[cfg(test)]
 mod samples;
+mod screen;
+mod view;
 
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
 use std::thread;
@@ -21,18 +20,18 @@ use kith_api::op;
 use kith_os::signals::Signals;
 use kith_store::unix_ms;
 use kith_text::program::KITH;
-use model::Model;
-use news::News;
 use ratatui::DefaultTerminal;
 use ratatui::crossterm::event::{self, Event, KeyEvent, KeyEventKind};
-use screen::Screen;
-use view::Theme;
 
-use super::args::Flags;
-use super::client::Client;
-use super::daemon;
-use super::error::{CliError, Exit};
-use super::terminal_style::TerminalStyle;
+use self::model::Model;
+use self::news::News;
+use self::screen::Screen;
+use self::view::words::Theme;
+use crate::cli::base::client::Client;
+use crate::cli::base::daemon;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::terminal_style::TerminalStyle;
 
 /// Minimum interval between two frames.
 const DRAW_PAUSE: Duration = Duration::from_millis(100);

@@ -173,8 +173,8 @@ impl Model {
 mod tests {
     use kith_api::samples::{fetching, id};
 
-    use super::super::samples::{NOW_MS, letter, line, peers, status};
     use super::*;
+    use crate::cli::top::samples::{NOW_MS, letter, line, peers, status};
 
     fn bob(model: &Model) -> &PeerHistory {
         model.peers.iter().find(|row| row.peer.label == "bob").expect("bob is there")

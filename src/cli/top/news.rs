@@ -9,7 +9,7 @@ use kith_api::shapes::{Gone, Letters, LogLine, Peers, Shaped, Status, Transfer};
 use kith_pieces::event::TransferId;
 use serde::de::DeserializeOwned;
 
-use super::super::client::Event;
+use crate::cli::base::client::stream::Event;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum News {

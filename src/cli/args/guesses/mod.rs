@@ -1,8 +1,6 @@
 //! Answers a wrong command line with the right one. A guess is only printed, never run.
 
 mod table;
-#[cfg(test)]
-mod tests;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ffi::OsString;
@@ -14,7 +12,7 @@ use kith_text::in_shell;
 
 use self::table::{ADVICE, DESTRUCTIVE, WORDS};
 use super::spellings::takes_next_word;
-use crate::cli::program_name::typed;
+use crate::cli::base::program_name::typed;
 
 /// Maximum number of lines that are tried.
 const TRIED_MAX: usize = 128;
@@ -333,3 +331,6 @@ fn without_risky_tips(mut error: clap::Error) -> clap::Error {
     }
     error
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,11 +1,12 @@
 use super::*;
+use crate::cli::args;
 
 fn words(line: &str) -> Line {
     line.split(' ').map(str::to_owned).collect()
 }
 
 fn error(line: &str) -> String {
-    super::super::read(format!("kith {line}").split(' ').map(Into::into)).unwrap_err().to_string()
+    args::read(format!("kith {line}").split(' ').map(Into::into)).unwrap_err().to_string()
 }
 
 #[test]
@@ -41,7 +42,7 @@ fn a_wrong_guess_gets_the_right_line() {
 
 #[test]
 fn every_subcommand_is_named_at_the_top_level() {
-    let all = super::super::command();
+    let all = args::command();
     let mut command = all.clone();
     for group in all.get_subcommands() {
         for name in group.get_subcommands().map(Command::get_name) {
@@ -60,7 +61,7 @@ fn every_subcommand_is_named_at_the_top_level() {
 
 #[test]
 fn every_row_leads_to_a_command_and_none_to_a_destructive_one() {
-    let mut command = super::super::command();
+    let mut command = args::command();
     for (_, ours) in WORDS.iter().filter(|(theirs, _)| !theirs.starts_with('-')) {
         let line = words(&format!("kith {} --help", ours.replace(['$'], "")));
         let kind = command.try_get_matches_from_mut(&line).unwrap_err().kind();
@@ -99,7 +100,7 @@ proptest::proptest! {
     #![proptest_config(proptest::prelude::ProptestConfig::with_cases(48))]
     #[test]
     fn any_correction_is_a_valid_line(line in "(send|forward|sync|cp|find|offer|)( (-|--to|-r|-p|:|a:1|7|add|ü|)){0,5}") {
-        let mut command = super::super::command();
+        let mut command = args::command();
         for right in corrections(&mut command, &words(&line)) {
             let parsed = command.try_get_matches_from_mut([String::new()].iter().chain(&right));
             proptest::prop_assert!(!parsed.is_err_and(|error| error.use_stderr()));

@@ -5,11 +5,11 @@ use kith_health::Kind;
 use kith_mesh::peers::DiscoveryState;
 use kith_text::program::KITH;
 
-use super::super::super::error::Exit;
-use super::super::Check;
-use super::super::facts::{DaemonAnswer, DaemonFacts, Facts, StateFacts};
-use super::{failed, few, ok, warning};
-use crate::cli::table::ago;
+use super::{failed, few, ok, problems, warning};
+use crate::cli::base::error::Exit;
+use crate::cli::base::words::ago;
+use crate::cli::doctor::Check;
+use crate::cli::doctor::facts::{DaemonAnswer, DaemonFacts, Facts, StateFacts};
 
 pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
     match &facts.daemon {
@@ -23,7 +23,7 @@ pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
                 format!("{label} ({}) is running on {}{pid}", status.id.0.short(), answers.addr),
             ));
             version(&facts.program, &status.version, out);
-            super::problems::checks(status, out);
+            problems::checks(status, out);
             peers(answers, facts.now_ms, out);
         }
     }

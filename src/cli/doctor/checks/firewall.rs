@@ -4,13 +4,14 @@ use std::net::SocketAddr;
 
 use kith_api::shapes::Peer;
 use kith_mesh::record::Direction;
+use kith_os::inspect::{Firewall, Inbound};
 use kith_os::net::hints::is_lan;
 use kith_os::shell::quote_for_windows;
 
-use super::super::facts::{DaemonAnswer, DaemonFacts, DialResult, Facts, Firewall, Inbound};
-use super::super::{Check, Outcome};
 use super::network::only_here;
 use super::{ok, warning};
+use crate::cli::doctor::facts::{DaemonAnswer, DaemonFacts, DialResult, Facts};
+use crate::cli::doctor::{Check, Outcome};
 
 const NAME: &str = "firewall";
 const AS_ADMINISTRATOR: &str = "in PowerShell as administrator";

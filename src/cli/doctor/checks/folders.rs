@@ -2,9 +2,9 @@
 
 use kith_api::folders::{Polling, quantity};
 
-use super::super::Check;
-use super::super::facts::{DaemonAnswer, Facts};
 use super::{ok, warning};
+use crate::cli::doctor::Check;
+use crate::cli::doctor::facts::{DaemonAnswer, Facts};
 
 pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
     let DaemonAnswer::Answers(answers) = &facts.daemon else { return };

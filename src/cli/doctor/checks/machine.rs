@@ -1,11 +1,12 @@
 //! Checks of the machine: clock, limits, service.
 
+use kith_os::inspect::SystemdUnit;
 use kith_os::shell::SYNCHRONISE_CLOCK;
 use kith_text::size;
 
-use super::super::Check;
-use super::super::facts::{DaemonAnswer, Facts, SystemdUnit};
 use super::{failed, ok, warning};
+use crate::cli::doctor::Check;
+use crate::cli::doctor::facts::{DaemonAnswer, Facts};
 
 /// Earliest plausible time: the start of 2026 in Unix milliseconds.
 const EARLIEST_MS: u64 = 1_767_225_600_000;

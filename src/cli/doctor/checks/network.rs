@@ -4,13 +4,12 @@ use std::net::{IpAddr, SocketAddr};
 
 use kith_api::shapes::{PortProblem, Router};
 use kith_mesh::peers::{DiscoveryState, Nat};
+use kith_os::inspect::{ListeningSocket, SocketOwner};
 use kith_settings::Switch;
 
-use super::super::facts::{
-    DaemonAnswer, DialResult, Facts, ListeningSocket, SeedResult, SocketOwner,
-};
-use super::super::{Check, Outcome};
 use super::{TOLD_MAX, failed, ok, warning};
+use crate::cli::doctor::facts::{DaemonAnswer, DialResult, Facts, SeedResult};
+use crate::cli::doctor::{Check, Outcome};
 
 pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
     port(facts, out);

@@ -1,11 +1,12 @@
 //! Checks of what is only missed later: after a reboot, or after the loss of this device.
 
+use kith_os::inspect::Startup;
 use kith_text::in_shell;
 use kith_text::program::KITH;
 
-use super::super::Check;
-use super::super::facts::{DaemonAnswer, Facts, Startup};
 use super::{ok, warning};
+use crate::cli::doctor::Check;
+use crate::cli::doctor::facts::{DaemonAnswer, Facts};
 
 pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
     let DaemonAnswer::Answers(answers) = &facts.daemon else { return };

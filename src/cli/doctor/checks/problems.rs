@@ -6,8 +6,8 @@ use kith_health::{Kind, Severity};
 use kith_text::program::KITH;
 use kith_text::quantity;
 
-use super::super::Check;
 use super::{few, ok, warning};
+use crate::cli::doctor::Check;
 
 pub(super) fn checks(status: &Status, out: &mut Vec<Check>) {
     // The check of the clock reports this device's clock.

@@ -5,9 +5,9 @@ use kith_os::shell::make_private;
 use kith_text::program::KITH;
 use kith_text::{in_shell, size};
 
-use super::super::Check;
-use super::super::facts::{DownloadDir, Facts, PathState, Space, StateFacts};
 use super::{failed, ok, warning};
+use crate::cli::doctor::Check;
+use crate::cli::doctor::facts::{DownloadDir, Facts, PathState, Space, StateFacts};
 
 /// Limits of free space for the state directory: below the first one the check fails, below the second one it warns.
 const ROOM_FAILED: u64 = 16 << 20;

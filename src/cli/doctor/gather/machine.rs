@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use kith_mesh::ip_scope::is_link_local;
 use kith_net::interfaces::addresses;
-use kith_os::inspect::conditions;
+use kith_os::inspect::{Conditions, conditions};
 
-use super::super::facts::{Conditions, DownloadDir};
 use super::state::{path_state, space};
+use crate::cli::doctor::facts::DownloadDir;
 
 /// Collects the facts; `pid` is the daemon's process if known.
 pub fn look(pid: Option<u32>) -> Conditions {

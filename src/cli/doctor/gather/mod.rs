@@ -1,7 +1,7 @@
 //! Collects all facts. Changes nothing, and every step has a timeout of a few seconds.
 
 mod machine;
-mod seeds;
+pub mod seeds;
 mod state;
 
 use std::collections::BTreeSet;
@@ -20,15 +20,14 @@ use kith_os::inspect;
 use kith_os::timeout::within;
 use kith_settings::{default_download_dir, explained, load, read_targets};
 use kith_store::{recovery_mark, unix_ms};
-pub use seeds::probe;
 
-use super::super::client::Client;
-use super::super::{daemon, setup};
-use super::facts::CheckedValues;
-use super::facts::{DaemonAnswer, DaemonFacts, Facts, SettingsFacts};
+use super::facts::{CheckedValues, DaemonAnswer, DaemonFacts, Facts, SettingsFacts};
 use super::values::read;
-use crate::cli::args::Flags;
-use crate::cli::error::CliError;
+use crate::cli::base::client::Client;
+use crate::cli::base::daemon;
+use crate::cli::base::error::CliError;
+use crate::cli::base::flags::Flags;
+use crate::cli::settings::listening;
 
 /// Maximum wait for the address of one host name.
 const RESOLVE_TIME: Duration = Duration::from_secs(3);
@@ -91,7 +90,7 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
         values,
         state,
         daemon: asked,
-        listen_problem: loaded.as_ref().ok().and_then(setup::listen_problem),
+        listen_problem: loaded.as_ref().ok().and_then(listening::listen_problem),
         unresolved,
         unadvertised,
         listeners,

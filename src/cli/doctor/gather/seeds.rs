@@ -4,10 +4,10 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use kith_mesh::proxy::Proxy;
+use kith_os::timeout::within;
 use kith_text::address::look_up;
 
-use super::super::facts::{DialResult, SeedResult};
-use super::within;
+use crate::cli::doctor::facts::{DialResult, SeedResult};
 
 /// Maximum number of addresses that are dialled.
 const TRIED_MAX: usize = 16;

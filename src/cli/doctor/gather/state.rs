@@ -10,7 +10,7 @@ use kith_os::is_writable;
 use kith_store::identity::{CERTIFICATE_FILE, KEY_FILE};
 use kith_store::state_dir::{LOCK, TOKEN, keeps_modes};
 
-use super::super::facts::{PathState, Space, StateFacts};
+use crate::cli::doctor::facts::{PathState, Space, StateFacts};
 
 /// Maximum number of files that are examined to find the newest one.
 const ENTRIES_MAX: usize = 1000;

@@ -7,7 +7,9 @@ use std::time::Duration;
 use kith_os::{Dir, Faults, File, FileSystem, Meta, unless_gone};
 use kith_text::size;
 
-use super::{Check, ensure, eventually, has_failure, judged, ok, sample, warning};
+use super::{ensure, eventually, judged, sample};
+use crate::cli::doctor::checks::{ok, warning};
+use crate::cli::doctor::{Check, has_failure};
 
 /// A name, a sentence, and a test that gets an empty directory.
 type Probe<T> = (&'static str, &'static str, fn(&Dir) -> io::Result<T>);

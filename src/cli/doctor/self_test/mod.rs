@@ -21,9 +21,9 @@ use tempfile::TempDir;
 
 use super::checks::{failed, ok, warning};
 use super::{Check, Outcome, has_failure};
-use crate::cli::client::repeat;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::letters::print_note;
+use crate::cli::base::client::repeat;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::output::print_note;
 
 /// Maximum duration of one step. The whole test usually takes a few seconds.
 const STEP_TIMEOUT: Duration = Duration::from_secs(25);

@@ -1,10 +1,10 @@
 //! A throwaway daemon that knows nothing of the user's settings, state or network.
 
-use std::io::Write;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
-use std::{env, fs, io};
+use std::{env, fs};
 
 use kith_api::shapes::Status;
 use kith_os::{places, private, program};

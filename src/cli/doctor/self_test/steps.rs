@@ -13,7 +13,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
 use super::node::Node;
-use super::{Check, STEP_TIMEOUT, ensure, judged, sample};
+use super::{STEP_TIMEOUT, ensure, judged, sample};
+use crate::cli::doctor::Check;
 
 /// More than one piece of a file, and more than a socket takes at once.
 const LARGE: usize = 1_500_000;

@@ -8,7 +8,9 @@ use jiff::tz::TimeZone;
 use kith_os::clock::boot_ms;
 use kith_os::inspect;
 
-use super::{Check, ensure, eventually, judged, ok, warning};
+use super::{ensure, eventually, judged};
+use crate::cli::doctor::Check;
+use crate::cli::doctor::checks::{ok, warning};
 
 pub fn checks() -> Vec<Check> {
     let system = inspect::system_name().unwrap_or_else(|| OS.into());

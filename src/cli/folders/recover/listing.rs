@@ -6,11 +6,11 @@ use serde_json::json;
 
 use super::source::unreadable;
 use super::{GAP, shown_time};
-use crate::cli::args::RecoverArgs;
-use crate::cli::error::CliError;
-use crate::cli::table::{folder_path, local_time};
-use crate::cli::terminal_style::print;
-use crate::cli::time_zone::local_zone;
+use crate::cli::base::error::CliError;
+use crate::cli::base::terminal_style::print;
+use crate::cli::base::time_zone::local_zone;
+use crate::cli::base::words::{folder_path, local_time};
+use crate::cli::folders::args::replicas::RecoverArgs;
 
 pub fn files(args: &RecoverArgs, recovery: &Recovery, is_complete: bool) -> Result<(), CliError> {
     let files = recovery.paths().filter(|(path, stored)| {

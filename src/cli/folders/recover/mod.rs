@@ -1,8 +1,8 @@
 //! `folder recover`. It needs no daemon and no membership, because every other device may be lost.
 
 mod listing;
-mod rejoin;
-mod source;
+pub mod rejoin;
+pub mod source;
 
 use std::io;
 use std::path::Path;
@@ -17,15 +17,15 @@ use kith_store::unix_ms;
 use kith_text::program::KITH;
 use kith_text::{first_few, in_shell, quantity, size};
 
-pub use self::rejoin::rejoin;
-pub use self::source::CODE_TITLE;
 use self::source::{Opened, unreadable};
-use super::parse_time;
-use crate::cli::args::{Flags, RecoverArgs};
-use crate::cli::error::{CliError, Exit};
-use crate::cli::table::{attribute_lacks, local_time, sentence};
-use crate::cli::terminal_style::{print, print_aside};
-use crate::cli::time_zone::local_zone;
+use super::args::replicas::RecoverArgs;
+use super::table::attribute_lacks;
+use super::time::parse_time;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::terminal_style::{print, print_aside};
+use crate::cli::base::time_zone::local_zone;
+use crate::cli::base::words::{local_time, sentence};
 
 /// Without a terminal, the progress is a line at this interval.
 const PROGRESS_EVERY: Duration = Duration::from_secs(10);

@@ -12,14 +12,16 @@ use kith_text::program::{KITH, PROGRAM};
 use kith_text::{device_argument, escape, folder_argument};
 
 use super::source::{self, Opened};
-use crate::cli::args::{Flags, FolderMode, RejoinArgs};
-use crate::cli::client::{Client, poll};
-use crate::cli::daemon;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::folders::naming::absolute;
-use crate::cli::folders::{lookup, membership, replicas, sharing};
-use crate::cli::letters::print_note;
-use crate::cli::terminal_style::print;
+use crate::cli::base::client::{Client, poll};
+use crate::cli::base::daemon;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::output::print_note;
+use crate::cli::base::terminal_style::print;
+use crate::cli::folders::args::FolderMode;
+use crate::cli::folders::args::replicas::RejoinArgs;
+use crate::cli::folders::naming::{absolute, lookup};
+use crate::cli::folders::{membership, replicas, sharing};
 
 /// How long the folder may take to appear, and to learn of the replica.
 const LISTED_WITHIN: Duration = Duration::from_secs(30);

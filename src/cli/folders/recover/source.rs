@@ -18,11 +18,11 @@ use kith_text::address::{dialable, look_up};
 use kith_text::pasted::find_all;
 use kith_text::{escape, in_shell};
 
-use crate::cli::args::Flags;
-use crate::cli::client::Client;
-use crate::cli::error::{CliError, Exit};
-use crate::cli::terminal_style::print_aside;
-use crate::cli::{daemon, paste};
+use crate::cli::base::client::Client;
+use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::flags::Flags;
+use crate::cli::base::terminal_style::print_aside;
+use crate::cli::base::{daemon, paste};
 
 const SOURCES: &str = "give the replica's directory, a copy of it, or its address as HOST:PORT";
 /// What precedes the names of the folder and the replica where a code is printed.

@@ -5,7 +5,7 @@ use kith_api::samples::fetching;
 use kith_api::testing::Fake;
 
 use super::*;
-use crate::cli::client::tests::daemon;
+use crate::cli::base::client::tests::daemon;
 
 /// Maximum number of streams of a daemon.
 const STREAMS_MAX: usize = 32;

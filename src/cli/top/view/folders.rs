@@ -4,9 +4,9 @@ use kith_api::folders::{Folder, FolderActivity};
 use kith_text::program::KITH;
 use ratatui::text::Line;
 
-use super::Theme;
-use super::words::fit;
-use crate::cli::table::{by_name, folder};
+use super::words::Theme;
+use crate::cli::base::layout::fit;
+use crate::cli::folders::table::{by_name, folder};
 
 /// One line for each folder, but at most `room` lines. Folders with a problem come first, then those that are not up to
 /// date yet.

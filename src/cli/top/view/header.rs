@@ -5,9 +5,12 @@ use kith_text::program::KITH;
 use ratatui::text::{Line, Span};
 use unicode_width::UnicodeWidthStr;
 
-use super::words::{fit, foreign, or_dash};
-use super::{Model, Screen, Theme};
-use crate::cli::table::{age, reach};
+use super::words::{Theme, foreign, or_dash};
+use crate::cli::base::layout::fit;
+use crate::cli::base::vocabulary::reach;
+use crate::cli::base::words::age;
+use crate::cli::top::model::Model;
+use crate::cli::top::screen::Screen;
 
 const LABEL_COLUMNS_MAX: usize = 24;
 

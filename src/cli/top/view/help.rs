@@ -6,9 +6,10 @@ use ratatui::text::{Line, Span};
 use ratatui::widgets::{Block, Borders, Clear, Paragraph};
 use unicode_width::UnicodeWidthStr;
 
-use super::super::super::program_name::called;
-use super::words::fit;
-use super::{Screen, Theme};
+use super::words::Theme;
+use crate::cli::base::layout::fit;
+use crate::cli::base::program_name::called;
+use crate::cli::top::screen::Screen;
 
 const KEYS: [(&str, &str); 12] = [
     ("q  Esc  Ctrl-C", "quit"),

@@ -7,9 +7,10 @@ use kith_text::program::KITH;
 use ratatui::text::Line;
 use ratatui::widgets::Row;
 
-use super::words::{foreign, or_dash, right};
-use super::{Model, PanelFrame, Theme, rest};
-use crate::cli::table::ago;
+use super::words::{Theme, foreign, or_dash, right};
+use super::{PanelFrame, rest};
+use crate::cli::base::words::ago;
+use crate::cli::top::model::Model;
 
 /// Column widths. Those of reader and reason depend on the screen.
 const LETTER: usize = 8;

@@ -6,8 +6,9 @@ use ratatui::text::{Line, Span};
 use ratatui::widgets::Paragraph;
 use unicode_width::UnicodeWidthStr;
 
-use super::words::{broken, escaped, time_of_day};
-use super::{Model, PanelFrame, Theme};
+use super::PanelFrame;
+use super::words::{Theme, broken, escaped, time_of_day};
+use crate::cli::top::model::Model;
 
 /// Widths of time and level.
 const TIME: usize = 8;

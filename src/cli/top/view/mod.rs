@@ -9,7 +9,7 @@ mod letters;
 mod log;
 mod peers;
 mod transfers;
-mod words;
+pub mod words;
 
 use std::ops::Range;
 
@@ -19,9 +19,10 @@ use ratatui::style::{Modifier, Style};
 use ratatui::text::{Line, Span};
 use ratatui::widgets::{Block, Borders, Paragraph, Row, Table};
 
+use self::words::Theme;
 use super::model::Model;
 use super::screen::{Panel, Screen};
-pub use words::Theme;
+use crate::cli::base::layout;
 
 /// Minimum size of a usable screen.
 const COLUMNS_MIN: u16 = 60;
@@ -180,7 +181,7 @@ impl PanelFrame<'_, '_> {
         if rows.is_empty() {
             return self.say(inner, empty);
         }
-        let names = columns.iter().map(|(name, columns)| words::fit(name, *columns));
+        let names = columns.iter().map(|(name, columns)| layout::fit(name, *columns));
         let header = Row::new(names).style(self.theme.head());
         let widths = columns.iter().map(|(_, columns)| length(*columns));
         let table = Table::new(rows, widths).header(header).column_spacing(SPACING);
@@ -194,7 +195,7 @@ impl PanelFrame<'_, '_> {
             () if self.screen.filter.is_empty() => empty,
             () => "nothing matches the filter",
         };
-        let text = words::fit(text, inner.width.into());
+        let text = layout::fit(text, inner.width.into());
         self.frame.render_widget(Paragraph::new(text).style(self.theme.quiet()), inner);
     }
 }

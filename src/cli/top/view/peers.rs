@@ -9,11 +9,13 @@ use ratatui::text::{Line, Span};
 use ratatui::widgets::Row as TableRow;
 use unicode_width::UnicodeWidthStr;
 
-use super::super::model::{PeerHistory, SAMPLES_MAX};
-use super::super::screen::Sort;
-use super::words::{foreign, or_dash, right, sparkline};
-use super::{Model, PanelFrame, Theme, rest};
-use crate::cli::table::{ago, connection, device_state, relay_names, rtt};
+use super::words::{Theme, foreign, or_dash, right, sparkline};
+use super::{PanelFrame, rest};
+use crate::cli::base::vocabulary::{connection, device_state};
+use crate::cli::base::words::{ago, rtt};
+use crate::cli::devices::table::relay_names;
+use crate::cli::top::model::{Model, PeerHistory, SAMPLES_MAX};
+use crate::cli::top::screen::Sort;
 
 /// Column widths. Those of label, trend and notes depend on the screen.
 const ID: usize = 8;

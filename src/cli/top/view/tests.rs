@@ -4,14 +4,14 @@ use proptest::prelude::*;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
-use ratatui::style::{Color, Modifier};
+use ratatui::style::Color;
 use unicode_width::UnicodeWidthStr;
 
-use super::super::model::{Model, PeerHistory};
-use super::super::news::News;
-use super::super::samples::{NOW_MS, busy, line, status};
-use super::super::screen::{Panel, Screen, Sort};
 use super::*;
+use crate::cli::top::model::PeerHistory;
+use crate::cli::top::news::News;
+use crate::cli::top::samples::{NOW_MS, busy, line, status};
+use crate::cli::top::screen::Sort;
 
 const PLAIN: Theme = Theme { color: false };
 
@@ -248,13 +248,13 @@ fn one_panel_may_have_it_all() {
 #[test]
 fn nothing_of_the_log_is_left_out_when_it_has_the_screen() {
     let mut model = busy();
-    let text = "word ".repeat(40) + "tail";
-    model.apply(News::Log(line(90, Level::Warn, &text)), NOW_MS);
+    let long = "word ".repeat(40) + "tail";
+    model.apply(News::Log(line(90, Level::Warn, &long)), NOW_MS);
     let mut screen = screen(|s| s.focus = Panel::Log);
-    let seen = super::tests::text((80, 24), &model, &mut screen);
+    let seen = text((80, 24), &model, &mut screen);
     assert!(seen.contains("word…") && !seen.contains("tail"), "{seen}");
     screen.alone = true;
-    let seen = super::tests::text((80, 24), &model, &mut screen);
+    let seen = text((80, 24), &model, &mut screen);
     assert!(!seen.contains('…') && seen.contains("tail"), "{seen}");
     assert!(seen.contains("net: word word"), "the part that says it, in short: {seen}");
 }

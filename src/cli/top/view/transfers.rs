@@ -7,9 +7,11 @@ use kith_text::size;
 use ratatui::text::{Line, Span};
 use ratatui::widgets::Row;
 
-use super::words::{bar, foreign, or_dash, right};
-use super::{Model, PanelFrame, Theme, rest};
-use crate::cli::table::{activity, eta, getting_names, moving_rate, percent, rate};
+use super::words::{Theme, bar, foreign, or_dash, right};
+use super::{PanelFrame, rest};
+use crate::cli::base::vocabulary::activity;
+use crate::cli::files::table::{eta, getting_names, moving_rate, percent, rate};
+use crate::cli::top::model::Model;
 
 /// Column widths. Those of name and reason depend on the screen.
 const NUMBER: usize = 3;

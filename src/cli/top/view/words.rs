@@ -9,7 +9,7 @@ use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::Span;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
-pub use crate::cli::table::fit;
+use crate::cli::base::layout::fit;
 
 /// Maximum number of combining marks per letter. More would cover the rows above and below.
 const MARKS_MAX: usize = 2;

@@ -1,0 +1,22 @@
+//! The time zone in which commands read and print times.
+
+use std::io::IsTerminal;
+use std::sync::Once;
+
+use jiff::tz::TimeZone;
+
+use super::output::print_note;
+
+/// The zone of the system, or else UTC. That is no error, because containers often have no zone.
+pub fn local_zone() -> TimeZone {
+    static NOTE: Once = Once::new();
+    let zone = TimeZone::system();
+    if zone.is_unknown() && std::io::stderr().is_terminal() {
+        NOTE.call_once(|| {
+            print_note(
+                "times are in UTC, because the local time zone is unknown; set TZ to change that",
+            )
+        });
+    }
+    zone
+}
