@@ -1,6 +1,7 @@
 //! The rules of the code base: which module may use which, and what must not be used. Each error message
 //! names the place in the code and what to do instead.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -170,6 +171,62 @@ fn knowledge_flows_in_one_direction() {
     none(wrong);
 }
 
+/// For each module directly below `dir`, the others that it uses, with a file that does. `prefix` is
+/// the path of `dir` in its crate.
+fn capabilities_used(dir: &str, prefix: &str) -> BTreeMap<String, BTreeMap<String, String>> {
+    let mut used: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
+    // Only tests make the OpenAPI document.
+    let is_product =
+        |source: &Source| !source.test && !source.path.ends_with("openapi/document.rs");
+    for source in sources(dir).into_iter().filter(is_product) {
+        let module = source.path[dir.len() + 1..].trim_end_matches(".rs").trim_end_matches("/mod");
+        let own = first(module);
+        let up_to_dir = "super::".repeat(module.split('/').count());
+        let code = source.lines.join(" ");
+        for (at, start) in code.match_indices(prefix).chain(code.match_indices(&up_to_dir)) {
+            let rest = &code[at + start.len()..];
+            let group = rest.strip_prefix('{').and_then(|inside| inside.split('}').next());
+            for named in group.map_or(vec![rest], |group| group.split(',').collect()) {
+                let named = first(named);
+                if !["", "super", &own].contains(&named.as_str()) {
+                    used.entry(own.clone()).or_default().insert(named, source.path.clone());
+                }
+            }
+        }
+    }
+    used
+}
+
+#[test]
+fn capabilities_build_on_their_base_and_form_no_circle() {
+    let mut wrong = Vec::new();
+    for (dir, prefix) in [("src/cli", "crate::cli::"), ("src/api", "crate::")] {
+        let used = capabilities_used(dir, prefix);
+        assert!(used["folders"].contains_key("base"), "the imports of {dir} were not found");
+        let exists = |module: &str| {
+            let path = root().join(dir).join(module);
+            path.is_dir() || path.with_extension("rs").exists()
+        };
+        for (own, others) in &used {
+            for (other, file) in others {
+                let (mut reached, mut open) = (BTreeSet::new(), vec![other]);
+                while let Some(next) = open.pop() {
+                    let further = used.get(next).into_iter().flat_map(BTreeMap::keys);
+                    open.extend(further.filter(|module| reached.insert(*module)));
+                }
+                if !exists(other) {
+                    wrong.push(format!("{file}: use {other} from the module that defines it"));
+                } else if own == "base" || reached.contains(own) {
+                    wrong.push(format!(
+                        "{file}: {own} must not use {other}; move what both need to {dir}/base"
+                    ));
+                }
+            }
+        }
+    }
+    none(wrong);
+}
+
 #[test]
 fn the_pure_rooms_touch_nothing_of_the_world() {
     const WORLD: [(&str, &str); 12] = [
@@ -302,10 +359,10 @@ fn what_has_a_better_way_is_not_used() {
         ("src/actors/send.rs", ".do_send("),
         // A build script talks to cargo.
         ("src/core/pieces/build.rs", "println!("),
-        // Verbs are synchronous and have no timers.
-        ("src/cli/client.rs", "thread::sleep("),
-        ("src/cli/reconnect.rs", "thread::sleep("),
-        ("src/cli/watch.rs", "thread::sleep("),
+        // Commands are synchronous and have no timers.
+        ("src/cli/base/client/mod.rs", "thread::sleep("),
+        ("src/cli/base/reconnect.rs", "thread::sleep("),
+        ("src/cli/base/watch.rs", "thread::sleep("),
         ("src/os/macos/service.rs", "thread::sleep("),
         // A process and a thread that do nothing else.
         ("src/os/windows/supervisor.rs", "thread::sleep("),

@@ -19,16 +19,14 @@ use kith_store::runtime;
 use kith_store::state_dir::{Durability, StateDir, StateError, TOKEN};
 use tokio::sync::watch;
 
-use super::ApiError;
-use super::DaemonInfo;
-use super::Drain;
-use super::RunningApi;
-use super::shapes::{self, Shaped};
+use crate::base::context::{DaemonInfo, Drain};
+use crate::base::shapes::Shaped;
+use crate::devices::{self, export};
+use crate::files::deliveries;
 use crate::health::monitor;
-use crate::http::server::{Endpoint, serve};
+use crate::http::remote_server;
+use crate::http::server::{ApiError, Endpoint, RunningApi, serve};
 use crate::messages::hermes;
-use crate::peers::export;
-use crate::ui::remote_ui;
 
 pub const ADDR_FILE: &str = "control.addr";
 /// How often the files with the API's address and token are checked. Verbs find the daemon with these files.
@@ -125,8 +123,8 @@ impl Control {
             log::error!("the health monitor failed");
             ctx.stop();
         }));
-        ctx.spawn(super::files::deliveries::follow_inbox(context.clone()).into_actor(self));
-        ctx.spawn(remote_ui::server::serve(context).into_actor(self));
+        ctx.spawn(deliveries::follow_inbox(context.clone()).into_actor(self));
+        ctx.spawn(remote_server::serve(context).into_actor(self));
         // Scripts wait for a new file after a start, even if the address is the same. `stay_found` reports failures.
         if let Err(error) =
             dir.write_atomic(ADDR_FILE, addr.to_string().as_bytes(), 0o600, Durability::Cached)
@@ -210,7 +208,7 @@ async fn keep_files(
 }
 
 fn write_files(dir: &StateDir, view: &View, listen: Option<SocketAddr>) -> Result<(), String> {
-    let mut graph = shapes::Graph::from(view);
+    let mut graph = devices::shapes::Graph::from(view);
     // A node on all interfaces announces no address before its first link, but its file may be another's target file.
     if let Some(listen) = listen.filter(|listen| listen.ip().is_unspecified())
         && let Some(me) =

@@ -14,36 +14,34 @@ mod graph;
 mod hooks;
 mod news;
 mod pace;
-pub(super) mod slots;
+pub(crate) mod shapes;
 mod view_stream;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix_web::http::StatusCode;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
 use bytes::Bytes;
-use folders::write_folder_events;
 use futures_util::{Stream, stream};
-pub(super) use hooks::hook_events;
 use kith_actors::messages::{MailView, PiecesView};
 use kith_mesh::view::View;
 use kith_settings::logs::{self, Lines};
-use news::{write_letter_events, write_log_lines};
-use pace::Pace;
-use serde::Serialize;
-use slots::STREAMS_MAX;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::Instant;
-use view_stream::ViewStream;
 
-use super::operation::operations;
-use super::shapes::{FolderEvent, Shaped, Whole};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
+use self::folders::write_folder_events;
+pub(super) use self::hooks::hook_events;
+use self::news::{write_letter_events, write_log_lines};
+use self::pace::Pace;
+use self::shapes::{FolderEvent, Whole};
+use self::view_stream::ViewStream;
+use crate::base::access::Credentials;
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::operation::operations;
+use crate::base::state::streams::{event, take_slot};
+use crate::devices::read::status_of;
 use crate::health::assess;
-use crate::http::access::Credentials;
-use crate::peers::read::status_of;
 
 /// Minimum average interval between updates about letters.
 const LETTERS_EVERY: Duration = Duration::from_millis(10);
@@ -80,18 +78,6 @@ async fn events(
     let session = session_of(&request);
     let told = stream(context, logs::lines(), session, place);
     Ok(HttpResponse::Ok().content_type("text/event-stream").streaming(told))
-}
-
-pub(super) fn take_slot(context: &ApiContext) -> Result<OwnedSemaphorePermit, Failure> {
-    context.places.0.clone().try_acquire_owned().map_err(|_| {
-        Failure::new(
-            StatusCode::SERVICE_UNAVAILABLE,
-            Code::Unavailable,
-            "cannot open an event stream",
-            format!("the limit of {STREAMS_MAX} streams is reached"),
-            "close a dashboard, or poll instead: GET transfers",
-        )
-    })
 }
 
 /// The cookie of the request's browser session, if it has one.
@@ -217,13 +203,5 @@ impl EventWriter {
         }
         self.letters_pace.wait().await;
         Some(())
-    }
-}
-
-/// Formats an event. JSON contains no line breaks, so it fits in one data line.
-pub(super) fn event(name: &str, row: impl Serialize, text: &mut String) {
-    match serde_json::to_string(&Shaped::new(row)) {
-        Ok(json) => *text += &format!("event: {name}\ndata: {json}\n\n"),
-        Err(error) => log::error!("cannot serialize a {name} event: {error}"),
     }
 }

@@ -3,17 +3,18 @@
 use std::time::SystemTime;
 
 use actix_web::http::StatusCode;
-use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, HttpResponse, web};
 use kith_actors::hooks::{EventKind, HookStatus, Run, RunOutcome, TestRun};
 use kith_text::program::KITH;
 use serde::{Deserialize, Serialize};
 
-use super::events::hook_events;
-use super::operation::operations;
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::http::access::Credentials;
+use crate::base::access::has_token;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::lookup;
+use crate::base::operation::operations;
+use crate::events::hook_events;
 
 operations! {
     /// Lists the hooks with their last results
@@ -139,7 +140,7 @@ async fn list_hooks(context: web::Data<ApiContext>, request: HttpRequest) -> Ans
     let mut hooks = Vec::new();
     for status in context.services.hooks.list() {
         let unknown_names = match status.hook.handler() {
-            Some(handler) => handler.unknown_names(&super::members::report(&context).await?.access),
+            Some(handler) => handler.unknown_names(&lookup::member_list(&context).await?.access),
             None => Vec::new(),
         };
         hooks.push(configured(status, unknown_names));
@@ -173,10 +174,6 @@ async fn follow_hook_events(
     request: HttpRequest,
 ) -> Result<HttpResponse, Failure> {
     hook_events(context, &request)
-}
-
-pub(super) fn has_token(request: &HttpRequest) -> bool {
-    request.extensions().get::<Credentials>().is_some_and(|credentials| credentials.token)
 }
 
 fn configured(status: HookStatus, unknown_names: Vec<String>) -> ConfiguredHook {

@@ -1,16 +1,18 @@
-//! The control API: one daemon's state and verbs over HTTP on a loopback address.
+//! The control API: one daemon's state and commands over HTTP on a loopback address.
 //!
 //! Translates requests to messages for the actors, and answers and views to JSON. The views are
 //! [`View`](kith_mesh::view::View), [`PiecesView`](kith_actors::messages::PiecesView) and
 //! [`MailView`](kith_actors::messages::MailView). This crate may use other actors only through
 //! their messages, and may not use sockets of the mesh.
 //!
-//! [`shapes`], [`requests`] and [`failure`] define the JSON. [`resolve_node`], [`resolve_file`],
-//! [`path`] and [`export`] have only pure functions.
+//! Each capability has a module with its routes and its JSON. All build on `base`, and no two depend
+//! on each other. `routes` lists their operations, `http` serves them, and [`shapes`] exports their
+//! JSON. [`resolve_node`], [`resolve_file`], [`path`] and [`export`] have only pure functions.
 #![forbid(unsafe_code)]
 
-mod common;
+mod base;
 pub mod control;
+mod devices;
 mod events;
 mod files;
 pub mod folders;
@@ -22,10 +24,6 @@ pub mod members;
 mod messages;
 mod metrics;
 mod openapi;
-pub mod operation;
-mod peers;
-pub mod requests;
-mod restart;
 mod routes;
 #[cfg(any(test, debug_assertions))]
 pub mod samples;
@@ -37,19 +35,18 @@ pub mod testing;
 mod tests;
 mod ui;
 
-pub use common::context::{DaemonInfo, Drain};
-pub use common::{failure, resolve_node};
-pub use files::{attachments, pieces, resolve_file, send, tickets};
-pub use forwards::tunnel;
-pub use http::access::Token;
-pub use http::guard::REQUEST_TIMEOUT;
-pub use http::proof;
-pub use http::server::{ApiError, Endpoint, RunningApi, serve};
 pub use kith_actors::services::Services;
-pub use members::{invitation, join_info};
-pub use messages::letters;
-pub use peers::commands::{NO_REPLY, SHOUT_BYTES_MAX};
-pub use peers::{export, path, query, tags};
-pub use restart::RestartCheck;
-pub use routes::op;
-pub use ui::remote_ui;
+
+pub use self::base::access::Token;
+pub use self::base::context::{DaemonInfo, Drain, RestartCheck};
+pub use self::base::{failure, join_info, operation, proof, resolve_node};
+pub use self::devices::commands::{NO_REPLY, SHOUT_BYTES_MAX};
+pub use self::devices::{export, path, query, tags};
+pub use self::files::{attachments, pieces, resolve_file, send, tickets};
+pub use self::forwards::tunnel;
+pub use self::http::guard::REQUEST_TIMEOUT;
+pub use self::http::server::{ApiError, Endpoint, RunningApi, serve};
+pub use self::members::invitation;
+pub use self::messages::routes as letters;
+pub use self::ui::remote_ui;
+pub use crate::routes::op;

@@ -13,7 +13,6 @@ mod mail;
 mod mesh;
 mod node;
 mod process;
-pub(super) mod requests;
 mod sheet;
 
 use std::sync::Arc;
@@ -26,10 +25,10 @@ use kith_actors::messages::{
 use kith_mesh::view::View;
 
 use self::sheet::MetricSheet;
-use super::folders::Folder;
-use super::folders::hosting::{HostedReplica, hosted};
-use super::operation::operations;
-use crate::common::context::ApiContext;
+use crate::base::context::ApiContext;
+use crate::base::operation::operations;
+use crate::folders::hosting::hosted;
+use crate::folders::{Folder, HostedReplica};
 use crate::health::{NetworkHealth, assess};
 
 /// The media type of OpenMetrics 1.0.

@@ -1,11 +1,11 @@
 //! `GET /api/openapi.json`: the documentation of all routes, for client generators.
 
 #[cfg(test)]
-pub(super) mod document;
+pub(crate) mod document;
 
 use actix_web::HttpResponse;
 
-use super::operation::operations;
+use crate::base::operation::operations;
 
 /// The committed document. A test writes it, because building it at runtime would take megabytes of memory.
 const DOCUMENT: &str = include_str!("../../web/openapi.json");

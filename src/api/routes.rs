@@ -7,9 +7,9 @@ use actix_web::http::Method;
 use actix_web::http::header::{ALLOW, HeaderValue};
 use actix_web::{HttpResponse, ResponseError, Route, web};
 
-use super::operation::{Group, Operation};
-use crate::common::failure::Failure;
-use crate::http::bodies;
+use crate::base::bodies;
+use crate::base::failure::Failure;
+use crate::base::operation::{Group, Operation};
 
 /// Path parameters that match the rest of the path including slashes, because labels may contain slashes.
 const TAILS: [&str; 1] = ["who"];
@@ -30,14 +30,24 @@ macro_rules! modules {
 }
 
 modules! {
-    events, files::browse, files::deliveries, files::pieces, files::save, files::send, files::tickets, files::uploads,
-    folders::conflicts, folders::control, folders::copies, folders::discarding, folders::files, folders::history, folders::leftovers,
-    folders::comparison, folders::content, folders::disks, folders::hosting, folders::listing, folders::replicas, folders::resolving,
-    files::spool, folders::ignore, folders::explanation, folders::freeing, folders::matching, folders::selection,
-    folders::list, folders::membership, folders::offers, folders::roster, folders::sharing, folders::wait, forwards,
+    devices::commands, devices::query, devices::read, devices::tags,
+    events,
+    files::browse, files::deliveries, files::pieces, files::save, files::send, files::spool,
+    files::tickets, files::uploads,
+    folders::comparison, folders::conflicts, folders::content, folders::control, folders::copies,
+    folders::discarding, folders::disks, folders::explanation, folders::files, folders::freeing,
+    folders::history, folders::hosting, folders::ignore, folders::leftovers, folders::list,
+    folders::listing, folders::matching, folders::membership, folders::offers, folders::replicas,
+    folders::resolving, folders::roster, folders::selection, folders::sharing, folders::wait,
+    forwards,
     health::routes,
-    hooks, members, members::invitation, members::invitations, messages::conversations, messages::letters, metrics,
-    openapi, peers::commands, peers::query, peers::read, peers::tags, restart, settings, ui::remote_ui, ui::session
+    hooks,
+    members, members::invitation, members::invitations,
+    messages::conversations, messages::routes,
+    metrics,
+    openapi,
+    settings, settings::restart,
+    ui::remote_ui, ui::session
 }
 
 /// The limits of a request, before it is routed. Paths with parameters, and unknown ones, have the usual limits.

@@ -1,15 +1,17 @@
 //! The routes that explain all settings, and change a setting while the daemon runs.
 
 pub(super) mod catalog;
+pub(crate) mod restart;
+pub(crate) mod shapes;
 
 use actix_web::web;
 use kith_actors::messages::{ChangeSetting, Reloaded, SettingsWanted};
 use serde::{Deserialize, Serialize};
 
-use super::operation::operations;
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::operation::operations;
 
 operations! {
     /// Lists all settings with their explanations

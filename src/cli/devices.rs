@@ -6,8 +6,7 @@ pub mod table;
 
 use kith_api::op;
 use kith_api::operation::Request;
-use kith_api::requests::{AskConnect, AskWho, Ping, Steered};
-use kith_api::shapes::{Graph, Peers, Why};
+use kith_api::shapes::{AskConnect, AskWho, Graph, Peers, Ping, Steered, Why};
 use kith_base::text::variant_name;
 use kith_text::escape;
 use kith_text::program::KITH;

@@ -20,8 +20,7 @@ use std::time::{Duration, Instant};
 
 use kith_api::op;
 use kith_api::pieces::AHEAD;
-use kith_api::requests::{AskGet, AskShare, Begun, ShareBegun};
-use kith_api::shapes::{HexFile, Kind, Shaped, Transfer};
+use kith_api::shapes::{AskGet, AskShare, Begun, HexFile, Kind, Shaped, ShareBegun, Transfer};
 use kith_os::{canonical, names_directory, shell};
 use kith_pieces::FileId;
 use kith_pieces::rows::TransferPhase;

@@ -149,8 +149,8 @@ fn everybody_means_the_same_places() {
         ("dist/debian/postinst", state.as_str()),
         ("dist/debian/postrm", "/etc/kith/environment"),
         ("dist/debian/postrm", state.as_str()),
-        ("src/cli/daemon.rs", state.as_str()),
-        ("src/cli/manual.rs", state.as_str()),
+        ("src/cli/base/daemon.rs", state.as_str()),
+        ("src/cli/args/manual.rs", state.as_str()),
         ("dist/container/Containerfile", state.as_str()),
     ] {
         assert!(read(file).contains(says), "{file} does not name {says}");

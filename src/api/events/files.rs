@@ -7,9 +7,12 @@ use kith_actors::messages::{File, PiecesView, Transfer};
 use kith_pieces::FileId;
 use kith_pieces::event::TransferId;
 
-use super::super::shapes::{self, Gone, HexFile};
+use super::CHUNK_BYTES;
+use super::shapes::Gone;
 use super::view_stream::RowView;
-use super::{CHUNK_BYTES, event};
+use crate::base::shapes::HexFile;
+use crate::base::state::streams::event;
+use crate::files;
 
 impl RowView for PiecesView {
     fn write_changes(&self, told: &PiecesView, from: usize, text: &mut String) -> Option<usize> {
@@ -18,7 +21,7 @@ impl RowView for PiecesView {
         }
         for (at, row) in self.transfers.iter().enumerate().skip(from) {
             if numbered(&told.transfers, row.row.transfer) != Some(row) {
-                event("transfer", shapes::Transfer::from(row), text);
+                event("transfer", files::shapes::Transfer::from(row), text);
             }
             if text.len() >= CHUNK_BYTES {
                 return Some(at + 1);
@@ -31,7 +34,7 @@ impl RowView for PiecesView {
         let mut before = Finder::new(&told.files, files);
         for (at, row) in self.files.iter().enumerate().skip(files) {
             if before.find(row.row.file) != Some(row) {
-                event("piece", shapes::File::from(row), text);
+                event("piece", files::shapes::File::from(row), text);
             }
             if text.len() >= CHUNK_BYTES {
                 return Some(self.transfers.len() + at + 1);

@@ -1,8 +1,8 @@
 //! Events about synced folders.
 
-use super::super::folders::Folder;
-use super::super::shapes::{FolderEvent, Gone};
-use super::event;
+use super::shapes::{FolderEvent, Gone};
+use crate::base::state::streams::event;
+use crate::folders::Folder;
 
 /// Writes an event for each folder whose state or problems differ from `told`, and for each folder that was left.
 pub fn write_folder_events(folders: &[Folder], told: &mut Vec<FolderEvent>, text: &mut String) {

@@ -3,9 +3,12 @@
 use kith_mesh::NodeId;
 use kith_mesh::view::{LinkView, View};
 
-use super::super::shapes::{Ends, Gone, HexId, Link, Node};
+use super::CHUNK_BYTES;
+use super::shapes::{Ends, Gone};
 use super::view_stream::RowView;
-use super::{CHUNK_BYTES, event};
+use crate::base::shapes::HexId;
+use crate::base::state::streams::event;
+use crate::devices::shapes::{Link, Node};
 
 impl RowView for View {
     fn write_changes(&self, told: &View, from: usize, text: &mut String) -> Option<usize> {

@@ -8,13 +8,14 @@ use bytes::Bytes;
 use futures_util::stream;
 use kith_actors::hooks::Event;
 use kith_base::text::variant_name;
-use tokio::sync::OwnedSemaphorePermit;
-use tokio::sync::broadcast::{self, error::RecvError};
+use tokio::sync::broadcast::error::RecvError;
+use tokio::sync::{OwnedSemaphorePermit, broadcast};
 
-use super::super::shapes::Missed;
-use super::{event, session_of, take_slot};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
+use super::session_of;
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::state::streams::{event, take_slot};
+use crate::messages::shapes::Missed;
 
 /// Maximum silence. A write also shows whether the client is still there.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);

@@ -3,10 +3,11 @@
 use kith_actors::messages::{LetterEvent, MailView};
 use kith_settings::logs::Lines;
 
-use super::super::shapes::{
-    CameEvent, DeletedEvent, HexId, HexLetter, LogLine, Missed, OutboxEvent,
-};
-use super::{CHUNK_BYTES, event};
+use super::CHUNK_BYTES;
+use super::shapes::LogLine;
+use crate::base::shapes::{HexId, HexLetter};
+use crate::base::state::streams::event;
+use crate::messages::shapes::{CameEvent, DeletedEvent, Missed, OutboxEvent};
 
 /// Writes the letter events after event number `told`, up to about `CHUNK_BYTES`. Returns the number of the last
 /// written event. If `told` is higher than the number of the newest event, the numbers have started over, and all

@@ -6,7 +6,7 @@ use kith_pieces::ticket::Ticket;
 use kith_text::program::KITH;
 use kith_text::size;
 
-use crate::shapes::Transfer;
+use super::shapes::Transfer;
 
 /// The default of `mail.body_bytes_max`.
 const MESSAGE_BYTES_MAX: usize = 64 << 10;
@@ -78,6 +78,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::samples;
 
     fn ticket() -> Ticket {
         Ticket { file: "ab".repeat(32).parse().unwrap(), bytes: 12, hints: Hints::default() }
@@ -99,7 +100,7 @@ mod tests {
         let defaults = include_str!("../../../config/network/default.toml");
         assert!(defaults.contains(&format!("\nbody_bytes_max = {MESSAGE_BYTES_MAX}\n")));
         let ticket = Some(ticket().to_string());
-        let file = Transfer { bytes: 12, ticket, ..Transfer::from(&crate::samples::shared(1)) };
+        let file = Transfer { bytes: 12, ticket, ..Transfer::from(&samples::shared(1)) };
         let files = vec![file; 2_000];
         let messages = compose(Some("hello"), &files);
         assert_eq!(messages.iter().map(|(_, files)| files.len()).sum::<usize>(), files.len());

@@ -8,10 +8,10 @@ use kith_store::local_files;
 use kith_store::paths::path_text;
 use serde::{Deserialize, Serialize};
 
-use crate::common::answers::{Answer, answer, on_disk};
-use crate::common::failure::Failure;
-use crate::common::local_path::{absolute, home};
-use crate::operation::operations;
+use crate::base::answers::{Answer, answer, on_disk};
+use crate::base::failure::Failure;
+use crate::base::local_path::{absolute, home};
+use crate::base::operation::operations;
 
 operations! {
     /// Lists a directory on the daemon's machine

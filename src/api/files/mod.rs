@@ -2,11 +2,12 @@
 
 pub mod attachments;
 pub(super) mod browse;
-pub(super) mod deliveries;
+pub(crate) mod deliveries;
 pub mod pieces;
 pub mod resolve_file;
-pub(super) mod save;
+pub(crate) mod save;
 pub mod send;
+pub(crate) mod shapes;
 pub(super) mod spool;
 pub mod tickets;
 pub(super) mod uploads;

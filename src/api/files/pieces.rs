@@ -21,18 +21,20 @@ use serde::Deserialize;
 use tokio::time::timeout;
 
 use super::deliveries;
-use super::resolve_file;
-use crate::common::answers::{Answer, answer, on_disk};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::common::local_path::absolute;
+use super::resolve_file::{self, FileLookupError};
+use super::shapes::requests::{
+    AskFile, AskGet, AskShare, Begun, Forgotten, ShareBegun, UploadedCopy,
+};
+use super::shapes::{File, Pieces, Transfer, Transfers};
+use crate::base::answers::{Answer, WAIT_MS_MAX, answer, on_disk};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Candidate, Code, Failure};
+use crate::base::local_path::absolute;
+use crate::base::lookup;
+use crate::base::operation::operations;
+use crate::base::shapes::{HexFile, HexId, Shaped};
 use crate::messages::correspondents;
-use crate::operation::operations;
-use crate::requests::{AskFile, AskGet, AskShare, Begun, Forgotten, ShareBegun, UploadedCopy};
-use crate::shapes::{File, HexFile, HexId, Pieces, Shaped, Transfer, Transfers};
 
-/// Maximum wait for the progress of a transfer, in milliseconds; shorter than the timeout of a request.
-pub const WAIT_MS_MAX: u64 = 4000;
 /// Maximum number of transfers that one client should have begun and not seen end. The daemon takes
 /// 64 shares and copies at once for all clients, and remembers only the last 64 finished ones.
 pub const AHEAD: usize = 32;
@@ -120,7 +122,7 @@ pub(crate) async fn check_replica(
     plain: bool,
 ) -> Result<bool, Failure> {
     let Some(id) = to else { return Ok(false) };
-    let is_replica = crate::members::report(context).await?.access.is_replica(&id);
+    let is_replica = lookup::member_list(context).await?.access.is_replica(&id);
     if is_replica && !plain {
         let what = format!("cannot send a file to {}", context.view().name(&id));
         let why = "that device is an encrypted replica, and could read the file".into();
@@ -305,7 +307,7 @@ struct Named {
 
 async fn uploaded(context: web::Data<ApiContext>, named: web::Path<Named>) -> Answer<UploadedCopy> {
     let found = resolve_file::resolve(&named.file, &context.pieces().files);
-    let file = found.map_err(|error| Failure::which(&named.file, error))?;
+    let file = found.map_err(|error| unidentified(&named.file, error))?;
     let path = uploaded_copy(&context, file).await?;
     answer(UploadedCopy { path: path.as_deref().map(path_text) })
 }
@@ -313,7 +315,7 @@ async fn uploaded(context: web::Data<ApiContext>, named: web::Path<Named>) -> An
 async fn forget(context: web::Data<ApiContext>, body: web::Json<AskFile>) -> Answer<Forgotten> {
     let view = context.pieces();
     let found = resolve_file::resolve(&body.file, &view.files);
-    let file = found.map_err(|error| Failure::which(&body.file, error))?;
+    let file = found.map_err(|error| unidentified(&body.file, error))?;
     let name = view.files.iter().find(|f| f.row.file == file).map(|f| f.row.name.clone());
     let what = format!("cannot forget {}", file.short());
     let copy = if body.delete { uploaded_copy(&context, file).await? } else { None };
@@ -333,4 +335,23 @@ async fn forget(context: web::Data<ApiContext>, body: web::Json<AskFile>) -> Ans
         })?;
     }
     answer(Forgotten { file_id: HexFile(file), name: name.unwrap_or_default() })
+}
+
+/// 404 or 409: the text does not name exactly one file.
+fn unidentified(text: &str, error: FileLookupError) -> Failure {
+    let what = format!("cannot identify the file \"{text}\"");
+    let why = error.to_string();
+    match error {
+        FileLookupError::None | FileLookupError::TooFew(_) => {
+            let remedy = &format!("{KITH} pieces lists all known files");
+            Failure::new(StatusCode::NOT_FOUND, Code::NotFound, what, why, remedy)
+        }
+        FileLookupError::Ambiguous { fits, .. } => {
+            let remedy = "use its id; the first 8 digits are enough if they are unique";
+            let candidate =
+                |(label, file): (String, FileId)| Candidate { id: file.to_string(), label };
+            Failure::new(StatusCode::CONFLICT, Code::Ambiguous, what, why, remedy)
+                .with_candidates(fits.into_iter().map(candidate))
+        }
+    }
 }

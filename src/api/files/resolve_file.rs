@@ -7,7 +7,7 @@ use kith_pieces::ticket::Ticket;
 use kith_text::escape;
 use kith_text::typed::{bare, folded, id_digits};
 
-use crate::common::resolve_node::PREFIX_DIGITS_MIN;
+use crate::base::resolve_node::PREFIX_DIGITS_MIN;
 
 const CANDIDATES_MAX: usize = 8;
 

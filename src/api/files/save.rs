@@ -3,12 +3,11 @@
 //! The page requests a link, and the browser then downloads from this link. For a download the browser sends the
 //! session's cookie but no page key, so the link contains a secret of its own.
 
-use std::collections::VecDeque;
 use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use actix_web::body::SizedStream;
 use actix_web::http::header::{
@@ -24,67 +23,22 @@ use kith_os::File;
 use kith_store::archive::ZipArchive;
 use kith_store::local_files;
 use kith_store::local_files::range::{self, BehindEnd};
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use crate::common::answers::{Answer, answer, on_disk};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::common::local_path::absolute;
-use crate::folders::content::CONTENT;
-use crate::http::access::only;
-use crate::operation::operations;
-use crate::ui::sessions::{fits, random_text};
+use crate::base::access::only;
+use crate::base::answers::{Answer, answer, on_disk};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::local_path::absolute;
+use crate::base::operation::operations;
+use crate::base::state::links::SaveLinks;
 
 /// The beginning of the paths of links.
 const LINKS: &str = "/api/v1/saved/";
-/// Maximum number of links. If there are more, the link that was unused for longest is removed.
-const LINKS_MAX: usize = 256;
-/// How long a link works after its last use. A browser may continue a download after a pause.
-const LINK_LIFE: Duration = Duration::from_hours(1);
 /// Maximum number of bytes that are read from a file at once.
 const CHUNK_BYTES: u64 = 256 * 1024;
 /// Maximum number of archives that are made at once.
 const ARCHIVES_MAX: usize = 8;
-
-/// The links that were made.
-#[derive(Default)]
-pub struct SaveLinks {
-    links: Mutex<VecDeque<SaveLink>>,
-    /// Counts the archives that are being made: each archive holds a clone of this `Arc`.
-    archives: Arc<()>,
-}
-
-struct SaveLink {
-    key: String,
-    /// The run for which alone it works, because a tab may send it while a daemon is stopped.
-    run: String,
-    path: PathBuf,
-    used: Instant,
-}
-
-impl SaveLinks {
-    pub(crate) fn make(&self, path: PathBuf, run: String, now: Instant) -> Result<String, Failure> {
-        let key = random_text()?;
-        let mut links = self.links.lock();
-        if links.len() >= LINKS_MAX {
-            links.pop_front();
-        }
-        links.push_back(SaveLink { key: key.clone(), run, path, used: now });
-        Ok(key)
-    }
-
-    /// The file of a link. Renews the link's lifetime.
-    pub(crate) fn find(&self, key: &str, run: &str, now: Instant) -> Option<PathBuf> {
-        let mut links = self.links.lock();
-        links.retain(|link| now.duration_since(link.used) < LINK_LIFE);
-        let at = links.iter().position(|link| link.run == run && fits(&link.key, key).into())?;
-        let link = links.remove(at)?;
-        let path = link.path.clone();
-        links.push_back(SaveLink { used: now, ..link });
-        Some(path)
-    }
-}
 
 /// Whether a request downloads from a link. The browser sends no page key with such a request.
 pub(crate) fn follows_link(method: &Method, path: &str, query: &str) -> bool {
@@ -279,11 +233,14 @@ pub(crate) fn read(file: File, part: Range<u64>) -> impl Stream<Item = io::Resul
     })
 }
 
+pub(crate) const CONTENT: &str = "/api/v1/folders/content";
+
 #[cfg(test)]
 mod tests {
     use actix_web::http::header::HeaderValue;
 
     use super::*;
+    use crate::base::state::links::{LINK_LIFE, LINKS_MAX};
 
     #[test]
     fn one_range_of_the_same_version_is_answered() {

@@ -15,15 +15,16 @@ use serde::{Deserialize, Serialize};
 
 use super::attachments::compose;
 use super::pieces::{AHEAD, check_replica, recipient};
-use crate::common::answers::{Answer, answer, to_its_end};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::common::local_path::absolute;
-use crate::http::bodies::PATHS_BODY_BYTES_MAX;
-use crate::messages::letters::send_message;
-use crate::operation::operations;
-use crate::requests::AskPush;
-use crate::shapes::{Pushed, Transfer};
+use super::shapes::Transfer;
+use crate::base::answers::{Answer, answer, to_its_end};
+use crate::base::bodies::PATHS_BODY_BYTES_MAX;
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::local_path::absolute;
+use crate::base::operation::operations;
+use crate::messages::routes::send_message;
+use crate::messages::shapes::Pushed;
+use crate::messages::shapes::requests::AskPush;
 
 const NOTHING_SENT: &str = "nothing was sent";
 

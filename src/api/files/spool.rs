@@ -7,10 +7,11 @@ use kith_store::paths::path_text;
 use kith_store::pieces::Spool;
 use serde::{Deserialize, Serialize};
 
-use crate::common::answers::{Answer, answer, on_disk};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::operation::operations;
+use super::uploads;
+use crate::base::answers::{Answer, answer, on_disk};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::operation::operations;
 
 operations! {
     /// Appends to a temporary file of unknown length
@@ -48,7 +49,7 @@ async fn spool_part(
     query: web::Query<SpoolQuery>,
     part: Result<Bytes, actix_web::Error>,
 ) -> Answer<Spooled> {
-    let part = part.map_err(super::uploads::unreadable_part)?;
+    let part = part.map_err(uploads::unreadable_part)?;
     let SpoolQuery { number, name, at } = query.into_inner();
     let what = format!("cannot store {name} in the state directory");
     let refusal = |why: String| Failure::refused(&what, Refused { why });

@@ -11,13 +11,13 @@ use kith_store::paths::path_text;
 use kith_store::uploads::{UploadError, UploadId, Uploads};
 use serde::{Deserialize, Serialize};
 
-use super::pieces::recipient_if_any;
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::http::bodies::BODY_BYTES_MAX;
-use crate::operation::operations;
-use crate::shapes::{HexId, Shaped};
+use super::pieces::{self, recipient_if_any};
+use crate::base::answers::{Answer, answer};
+use crate::base::bodies::BODY_BYTES_MAX;
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::operation::operations;
+use crate::base::shapes::{HexId, Shaped};
 
 /// How often abandoned uploads are removed, as long as there are uploads.
 const TIDY_EVERY: Duration = Duration::from_secs(60);
@@ -200,7 +200,7 @@ async fn share_upload(
     query: web::Query<ShareQuery>,
 ) -> Result<HttpResponse, Failure> {
     let (to, warning) = recipient_if_any(&context, query.to.as_deref()).await?;
-    super::pieces::check_replica(&context, to, false).await?;
+    pieces::check_replica(&context, to, false).await?;
     let number = numbered.upload;
     let path = on_disk(&context, move |uploads| uploads.finish(number)).await?;
     let shown = path_text(&path);

@@ -8,11 +8,11 @@ use serde::{Deserialize, Serialize};
 use super::content::{find, named_content};
 use super::merge::difference;
 use super::reader::Reader;
-use crate::common::answers::{Answer, answer, on_disk};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::common::local_path::absolute;
-use crate::operation::operations;
+use crate::base::answers::{Answer, answer, on_disk};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::local_path::absolute;
+use crate::base::operation::operations;
 
 operations! {
     /// Compares two versions of a text file

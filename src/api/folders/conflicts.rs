@@ -11,17 +11,16 @@ use kith_folders::entry::Content;
 use kith_folders::git::GitFile;
 use kith_folders::restore::{RestoreOptions, Select, Versions};
 use kith_store::folders::{Conflict, ConflictError, FoundFile, MergeArea, NotText, Resolution};
-use kith_store::paths::path_text;
-use kith_store::paths::shared;
+use kith_store::paths::{path_text, shared};
 use serde::{Deserialize, Serialize};
 
 use super::git::diverged;
 use super::merge::{difference, has_content, merge, merge_additions, rebuild};
-use crate::common::answers::{Answer, answer, on_disk};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::common::local_path::absolute;
-use crate::operation::operations;
+use crate::base::answers::{Answer, answer, on_disk};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::local_path::absolute;
+use crate::base::operation::operations;
 
 operations! {
     /// Compares a conflict copy with the file that it belongs to

@@ -2,7 +2,7 @@
 
 use kith_text::{first_few, quantity};
 
-use super::Folder;
+use super::shapes::Folder;
 
 /// The consequences of leaving, the gravest first.
 pub(super) fn of_leaving(folder: &Folder) -> Vec<String> {

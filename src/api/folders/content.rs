@@ -16,21 +16,19 @@ use kith_folders::browsing::listing::{ListQuery, Shape};
 use kith_folders::entry::Content;
 use kith_folders::sqlite::{JOURNAL, LOG, may_be_database};
 use kith_store::local_files;
-use kith_store::paths;
-use kith_store::paths::path_text;
+use kith_store::paths::{self, path_text};
 use serde::{Deserialize, Serialize};
 
-use super::AskAboutFolder;
+use super::control::AskAboutFolder;
 use super::listing::list;
 use super::reader::Reader;
-use crate::common::answers::{Answer, answer, on_disk};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::common::local_path::{absolute, expand_home};
+use crate::base::answers::{Answer, answer, on_disk};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::local_path::{absolute, expand_home};
+use crate::base::operation::operations;
 use crate::files::save::{disposition, ranged, read};
-use crate::operation::operations;
 
-pub(crate) const CONTENT: &str = "/api/v1/folders/content";
 /// Even a file that is opened in a tab of its own has no origin, and runs nothing.
 const SANDBOX: &str = "sandbox; default-src 'none'; frame-ancestors 'none'";
 

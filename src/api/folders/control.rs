@@ -4,11 +4,11 @@ use actix_web::web;
 use kith_actors::messages::{ControlFolder, FolderAction, FolderDone};
 use serde::{Deserialize, Serialize};
 
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::common::local_path::{absolute, name_or_path};
-use crate::operation::operations;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::local_path::{absolute, name_or_path};
+use crate::base::operation::operations;
 
 operations! {
     /// Pauses a folder, also across restarts

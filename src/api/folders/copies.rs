@@ -9,10 +9,10 @@ use kith_folders::copies::Completeness;
 use kith_mesh::view::View;
 use serde::{Deserialize, Serialize};
 
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::operation::operations;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::operation::operations;
 
 /// How long a flush waits for the members.
 const FLUSH_TIME: Duration = Duration::from_secs(8);

@@ -4,17 +4,18 @@ use actix_web::http::StatusCode;
 use actix_web::web;
 use kith_actors::messages::{FolderAction, FoldersWanted, ShownFolder};
 use kith_folders::status::Action;
-use kith_text::first_few;
+use kith_text::{first_few, quantity};
 use serde::{Deserialize, Serialize};
 
 use super::control::{FolderResult, act};
-use super::list::described;
-use super::{Folder, LocalChange, current, find, quantity};
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::common::local_path::expand_home;
-use crate::operation::operations;
+use super::list::{current, described};
+use super::lookup::find;
+use super::shapes::{Folder, LocalChange};
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::local_path::expand_home;
+use crate::base::operation::operations;
 
 operations! {
     /// Discards held changes, or the local changes of a receive-only folder

@@ -22,15 +22,16 @@ use serde::{Deserialize, Serialize};
 use super::control::act;
 use super::hosting::{HostedPurged, check_policy};
 use super::list::current;
+use super::lookup::find;
 use super::replicas::{ReplicaAction, control};
-use super::{Folder, FolderMember, MemberProgress, find};
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::common::local_path::{absolute, expand_home};
-use crate::operation::operations;
-use crate::peers::commands::named;
-use crate::shapes::HexId;
+use super::shapes::{Folder, FolderMember, MemberProgress};
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::local_path::{absolute, expand_home};
+use crate::base::lookup::named;
+use crate::base::operation::operations;
+use crate::base::shapes::HexId;
 
 /// How long the mounted disks may take to tell their free space.
 const LISTED_WITHIN: Duration = Duration::from_secs(10);

@@ -11,13 +11,13 @@ use kith_text::program::KITH;
 use kith_text::{first_few, in_shell};
 use serde::{Deserialize, Serialize};
 
-use super::FolderMember;
 use super::list::labelled;
-use super::matching::find;
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::operation::operations;
+use super::matching::{self, find};
+use super::shapes::FolderMember;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::operation::operations;
 
 operations! {
     /// Says why a path is synced or is not, and what to do
@@ -125,7 +125,7 @@ fn names(ids: &[NodeId], view: &View) -> String {
 
 fn words(why: &Why, about: &str, found: &FoundPath, view: &View) -> Words {
     let folder = in_shell(found.root.display());
-    let path = in_shell(super::matching::as_typed(&found.root, about));
+    let path = in_shell(matching::as_typed(&found.root, about));
     let include = |effect: &str| Some(format!("{KITH} folder include {path} ({effect})"));
     // An exception for a file has no effect while its directory is ignored.
     let ignored = if *about == *found.path { "it".into() } else { format!("all of {about}") };

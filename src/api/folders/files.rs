@@ -15,11 +15,11 @@ use serde::{Deserialize, Serialize};
 
 use super::list::described;
 use super::lookup::find;
-use crate::common::answers::{Answer, answer, on_disk};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::common::local_path::expand_home;
-use crate::operation::operations;
+use crate::base::answers::{Answer, answer, on_disk};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::local_path::expand_home;
+use crate::base::operation::operations;
 
 const LIMIT: usize = 200;
 const LIMIT_MAX: usize = 1000;

@@ -8,16 +8,16 @@ use kith_folders::browsing::FreeScope;
 use kith_folders::index::FolderPath;
 use serde::{Deserialize, Serialize};
 
-use super::FolderMember;
 use super::control::act;
 use super::list::labelled;
 use super::listing::{UnaskedMember, unasked};
 use super::matching::in_one_folder;
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::http::bodies::PATHS_BODY_BYTES_MAX;
-use crate::operation::operations;
+use super::shapes::FolderMember;
+use crate::base::answers::{Answer, answer};
+use crate::base::bodies::PATHS_BODY_BYTES_MAX;
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::operation::operations;
 
 operations! {
     /// Returns paths, or a whole folder, to on demand

@@ -17,14 +17,14 @@ use kith_store::paths::path_text;
 use kith_store::unix_ms;
 use serde::{Deserialize, Serialize};
 
-use super::FolderMember;
 use super::content::{content_id, media_type};
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::common::local_path::{absolute, expand_home};
-use crate::operation::operations;
-use crate::shapes::HexId;
+use super::shapes::FolderMember;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::local_path::{absolute, expand_home};
+use crate::base::operation::operations;
+use crate::base::shapes::HexId;
 
 /// How far in the future a time may be, in milliseconds. The daemon's clock and the wall clock differ a little.
 pub const CLOCK_SLACK_MS: u64 = 2000;

@@ -11,14 +11,14 @@ use kith_mesh::view::View;
 use kith_store::replicas::HostChange;
 use serde::{Deserialize, Serialize};
 
-use super::FolderMember;
 use super::list::labelled;
 use super::lookup::FolderLookupError;
 use super::offers::FolderOffer;
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::operation::operations;
+use super::shapes::FolderMember;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::operation::operations;
 
 /// The smallest quota. Key records and checkpoints need some room.
 const QUOTA_BYTES_MIN: u64 = 1 << 20;

@@ -6,10 +6,10 @@ use kith_store::folders::RulesFile;
 use serde::{Deserialize, Serialize};
 
 use super::files::root_of;
-use crate::common::answers::{Answer, answer, on_disk};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::operation::operations;
+use crate::base::answers::{Answer, answer, on_disk};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::operation::operations;
 
 operations! {
     /// Reads the `.kithignore` at the top of a folder

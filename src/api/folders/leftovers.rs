@@ -5,11 +5,11 @@ use kith_actors::messages::LeftoversWanted;
 use kith_store::folders::Leftovers;
 use serde::Deserialize;
 
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::common::local_path::absolute;
-use crate::operation::operations;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::local_path::absolute;
+use crate::base::operation::operations;
 
 operations! {
     /// Lists a folder's conflict copies and trash

@@ -13,7 +13,7 @@ use kith_mesh::view::View;
 
 use super::copies::FolderCopy;
 use super::git::{diverged, stranded};
-use super::hosting::hosted;
+use super::hosting::{self, hosted};
 use super::notices::{doubts, notices, silences, unanswered};
 use super::offers::offers;
 use super::replicas::ReplicaDetails;
@@ -22,11 +22,11 @@ use super::shapes::{
     ChangesAfterRemoval, Folder, FolderAccess, FolderMember, FolderSafety, FolderStop, Folders,
     LocalChange, MassChangeAlert, MemberProgress,
 };
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::operation::operations;
-use crate::shapes::HexId;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::operation::operations;
+use crate::base::shapes::HexId;
 
 operations! {
     /// Lists the synced folders, and those that are offered to this node
@@ -39,7 +39,7 @@ async fn folders(context: web::Data<ApiContext>) -> Answer<Folders> {
         folders: current(&context).await?,
         offers: offers(&context).await?,
         replicas: hosted(&context).await?,
-        inherited: super::hosting::inherited(&context).await?,
+        inherited: hosting::inherited(&context).await?,
     })
 }
 

@@ -16,19 +16,19 @@ use kith_folders::is_conflict;
 use kith_mesh::view::View;
 use kith_pieces::names::check_path;
 use kith_store::local_files::page::LocalItemKind;
-use kith_store::paths;
-use kith_store::paths::path_text;
+use kith_store::paths::{self, path_text};
 use kith_text::first_few;
 use serde::{Deserialize, Serialize};
 
 use super::content::{content_id, media_type};
 use super::list::labelled;
-use super::{FolderMember, offers};
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::common::local_path::{absolute, name_or_path};
-use crate::operation::operations;
+use super::offers;
+use super::shapes::FolderMember;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::local_path::{absolute, name_or_path};
+use crate::base::operation::operations;
 
 const LIMIT: usize = 200;
 

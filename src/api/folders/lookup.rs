@@ -5,8 +5,8 @@ use std::path::Path;
 use actix_web::http::StatusCode;
 use kith_text::program::KITH;
 
-use super::Folder;
-use crate::common::failure::{Code, Failure};
+use super::shapes::Folder;
+use crate::base::failure::{Code, Failure};
 
 /// Why a text does not name exactly one folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

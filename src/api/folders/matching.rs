@@ -14,20 +14,19 @@ use kith_folders::browsing::listing::{ITEMS_MAX, ListQuery, Shape};
 use kith_folders::browsing::{Silence, Silent};
 use kith_folders::filter::{PathState, Selection};
 use kith_folders::index::FolderPath;
-use kith_store::paths;
-use kith_store::paths::path_text;
+use kith_store::paths::{self, path_text};
 use kith_text::first_few;
 use kith_text::typed::{composed, folded};
 use serde::{Deserialize, Serialize};
 
-use super::LOG_LIMIT_MAX;
+use super::history::LOG_LIMIT_MAX;
 use super::listing::unasked;
-use crate::common::answers::{Answer, answer, on_disk};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::common::local_path::absolute;
-use crate::http::bodies::PATHS_BODY_BYTES_MAX;
-use crate::operation::operations;
+use crate::base::answers::{Answer, answer, on_disk};
+use crate::base::bodies::PATHS_BODY_BYTES_MAX;
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::local_path::absolute;
+use crate::base::operation::operations;
 
 /// Maximum number of pages that are listed for one folder in one request.
 const PAGES_MAX: usize = 8_192;

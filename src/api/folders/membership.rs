@@ -10,15 +10,15 @@ use kith_pieces::ticket::Ticket;
 use kith_text::program::{KITH, PROGRAM};
 use serde::{Deserialize, Serialize};
 
-use super::AskAboutFolder;
 use super::consequences::of_leaving;
+use super::control::AskAboutFolder;
 use super::list::{current, shown};
 use super::lookup::{find, find_by};
-use crate::common::answers::{Answer, answer, on_disk};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::common::local_path::{absolute, expand_home};
-use crate::operation::operations;
+use crate::base::answers::{Answer, answer, on_disk};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::local_path::{absolute, expand_home};
+use crate::base::operation::operations;
 
 operations! {
     /// Adds a synced folder, or joins a folder of other nodes

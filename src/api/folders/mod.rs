@@ -34,22 +34,6 @@ mod shapes;
 pub(super) mod sharing;
 pub(super) mod wait;
 
-pub use conflicts::{AskResolve, ConflictSides, Keep, Resolved};
-pub use consequences::last_copies;
-pub use control::{AskAboutFolder, AskFolderOptions, AskMoveFolder, AskRescan, FolderResult};
-pub use copies::{CopyState, FolderCopy, FoldersFlushed};
-pub use discarding::{AskRevert, Reverted};
-pub use disks::{AskDiskBackup, AskPurgeDisks, DiskBackup, DiskBackupOutcome, DiskDetails};
-pub use explanation::{PathExplanation, PathStanding};
-pub use files::{FolderEntry, FolderFiles};
-pub use freeing::{AskFree, Freed, KeptFile, SingleCopy};
-pub use history::{
-    AskRestore, CLOCK_SLACK_MS, FolderChange, FolderLog, FolderVersions, LOG_LIMIT_MAX,
-    PathVersion, RestoreFailure, Restored, VersionKind,
-};
-pub use hosting::{
-    AskHostedPolicy, AskLeaveHosted, AskPurgeHosted, HostedReplica, InheritedFolder,
-};
 pub use kith_folders::copies::FolderActivity;
 pub use kith_folders::replica::status::VerifyReport;
 pub use kith_folders::restore::FolderRefusal;
@@ -58,24 +42,43 @@ pub use kith_folders::status::{
     Action, HeldDirectory, HistoryUsage, HoldReason, Polling, Presence,
 };
 pub use kith_text::quantity;
-pub(super) use list::{current, described};
-pub use listing::{FolderListing, Here, ListedEntry, SyncRule, UnaskedMember};
-pub use lookup::{FolderLookupError, find};
-pub use matching::{AskLookup, PathMatches, PathsFound};
-pub use membership::{AskFolder, AskLeaveFolder, FolderTickets, LeftFolder};
-pub use notices::{FixAction, FolderFix, FolderNotice, NoticeKind, restore_command};
-pub use offers::{
+
+pub use self::conflicts::{AskResolve, ConflictSides, Keep, Resolved};
+pub use self::consequences::last_copies;
+pub use self::control::{AskAboutFolder, AskFolderOptions, AskMoveFolder, AskRescan, FolderResult};
+pub use self::copies::{CopyState, FolderCopy, FoldersFlushed};
+pub use self::discarding::{AskRevert, Reverted};
+pub use self::disks::{AskDiskBackup, AskPurgeDisks, DiskBackup, DiskBackupOutcome, DiskDetails};
+pub use self::explanation::{PathExplanation, PathStanding};
+pub use self::files::{FolderEntry, FolderFiles};
+pub use self::freeing::{AskFree, Freed, KeptFile, SingleCopy};
+pub use self::history::{
+    AskRestore, CLOCK_SLACK_MS, FolderChange, FolderLog, FolderVersions, LOG_LIMIT_MAX,
+    PathVersion, RestoreFailure, Restored, VersionKind,
+};
+pub use self::hosting::{
+    AskHostedPolicy, AskLeaveHosted, AskPurgeHosted, HostedReplica, InheritedFolder,
+};
+pub(super) use self::list::described;
+pub use self::listing::{FolderListing, Here, ListedEntry, SyncRule, UnaskedMember};
+pub use self::lookup::{FolderLookupError, find};
+pub use self::matching::{AskLookup, PathMatches, PathsFound};
+pub use self::membership::{AskFolder, AskLeaveFolder, FolderTickets, LeftFolder};
+pub use self::notices::{FixAction, FolderFix, FolderNotice, NoticeKind, restore_command};
+pub use self::offers::{
     AcceptedFolder, AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, FolderOffer, OfferedSize,
 };
-pub use replicas::{AskReplicas, ReplicaAction, ReplicaDetails, ReplicaResult, ReplicaResults};
-pub use resolving::{AskResolveAll, ResolvedAll};
-pub use roster::{FolderParticipant, FolderParticipants, OfferState};
-pub use selection::{
+pub use self::replicas::{
+    AskReplicas, ReplicaAction, ReplicaDetails, ReplicaResult, ReplicaResults,
+};
+pub use self::resolving::{AskResolveAll, ResolvedAll};
+pub use self::roster::{FolderParticipant, FolderParticipants, OfferState};
+pub use self::selection::{
     AskExclude, AskFolderPath, AskSelect, Excluded, SelectResult, SelectResults, SelectRule,
 };
-pub use shapes::{
+pub use self::shapes::{
     ChangesAfterRemoval, Folder, FolderAccess, FolderMember, FolderSafety, FolderStop, Folders,
     LocalChange, MassChangeAlert, MemberProgress,
 };
-pub use sharing::{AskShareFolder, AskUnshareFolder, FolderShared, ShareOutcome, SharedWith};
-pub use wait::{AskFolderWait, FolderWait, FolderWaited, WAIT_TIMEOUT_MS_MAX};
+pub use self::sharing::{AskShareFolder, AskUnshareFolder, FolderShared, ShareOutcome, SharedWith};
+pub use self::wait::{AskFolderWait, FolderWait, FolderWaited, WAIT_TIMEOUT_MS_MAX};

@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use super::copies::CopyState;
 use super::disks::DiskDetails;
+use super::git;
 use super::shapes::{Folder, FolderAccess, FolderStop, MemberProgress};
 
 /// What a notice is about.
@@ -564,7 +565,7 @@ fn coverage(folder: &Folder, problems: &[FolderProblem], all: &mut Vec<FolderNot
             first_few(&folder.withheld)
         );
         let fixes = includes(folder, &folder.withheld, "publish");
-        let advice = folder.gitignore.then(|| super::git::WITHHELD_IN_GIT.into());
+        let advice = folder.gitignore.then(|| git::WITHHELD_IN_GIT.into());
         all.push(FolderNotice { advice, ..FolderNotice::info(NoticeKind::Withheld, text, fixes) });
     }
     if !folder.excluded.is_empty() {

@@ -18,15 +18,15 @@ use kith_text::program::KITH;
 use kith_text::typed::folded;
 use serde::{Deserialize, Serialize};
 
-use super::FolderMember;
 use super::hosting;
 use super::list::labelled;
 use super::listing::relative;
-use crate::common::answers::{Answer, answer, on_disk};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::common::local_path::{absolute, home};
-use crate::operation::operations;
+use super::shapes::FolderMember;
+use crate::base::answers::{Answer, answer, on_disk};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::local_path::{absolute, home};
+use crate::base::operation::operations;
 
 /// Minimum length of the beginning of an id that names an offer.
 const ID_PREFIX_MIN: usize = 8;

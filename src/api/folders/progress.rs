@@ -8,9 +8,9 @@ use kith_store::folders::SKIPPED_MAX;
 use kith_text::program::KITH;
 use kith_text::{ITEMS_NAMED, first_few, quantity};
 
-use super::notices::{lag, unanswered};
-use super::{Folder, FolderNotice, MemberProgress, NoticeKind};
-use crate::shapes::HexId;
+use super::notices::{FolderNotice, NoticeKind, lag, unanswered};
+use super::shapes::{Folder, MemberProgress};
+use crate::base::shapes::HexId;
 
 /// Why a wait cannot succeed without the user.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -13,8 +13,8 @@ use kith_folders::entry::Content;
 use kith_folders::layout::Part;
 
 use super::listing::out_of_reach;
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
 
 /// The most that is requested ahead, unless that is less than two pieces. It begins with one piece,
 /// and grows by each that is taken, so that a reader who stops early costs little.

@@ -18,14 +18,14 @@ use serde::{Deserialize, Serialize};
 use super::disks::{DiskDetails, holders_named};
 use super::list::current;
 use super::lookup::find;
+use super::shapes::{Folder, MemberProgress};
 use super::sharing::renew_code;
-use super::{Folder, MemberProgress};
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::common::local_path::expand_home;
-use crate::operation::operations;
-use crate::shapes::HexId;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::local_path::expand_home;
+use crate::base::operation::operations;
+use crate::base::shapes::HexId;
 
 /// How often, and at which interval, a folder is asked whether it has learned of a new code.
 const CODE_POLLS: (usize, Duration) = (200, Duration::from_millis(50));

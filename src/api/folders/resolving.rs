@@ -8,12 +8,12 @@ use kith_store::folders::LostVersion;
 use serde::{Deserialize, Serialize};
 
 use super::conflicts::{AskResolve, Keep, Resolved, resolve};
-use crate::common::answers::{Answer, answer, on_disk, to_its_end};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Failure, Problem};
-use crate::common::local_path::absolute;
-use crate::http::bodies::PATHS_BODY_BYTES_MAX;
-use crate::operation::operations;
+use crate::base::answers::{Answer, answer, on_disk, to_its_end};
+use crate::base::bodies::PATHS_BODY_BYTES_MAX;
+use crate::base::context::ApiContext;
+use crate::base::failure::{Failure, Problem};
+use crate::base::local_path::absolute;
+use crate::base::operation::operations;
 
 operations! {
     /// Resolves several conflicts, or all below some directories

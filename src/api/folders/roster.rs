@@ -11,12 +11,12 @@ use serde::{Deserialize, Serialize};
 
 use super::list::{described, labelled};
 use super::lookup::find_by;
-use super::{Folder, FolderAccess, FolderMember};
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::local_path::expand_home;
-use crate::operation::operations;
-use crate::shapes::HexId;
+use super::shapes::{Folder, FolderAccess, FolderMember};
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::local_path::expand_home;
+use crate::base::operation::operations;
+use crate::base::shapes::HexId;
 
 operations! {
     /// Lists the members of a folder, this node's offers of it, and the excluded nodes

@@ -5,19 +5,20 @@ use kith_actors::messages::{FoldersWanted, FoundPath, Refused, SelectPaths};
 use kith_folders::FolderRow;
 use kith_folders::index::{FolderPath, is_within};
 use kith_store::folders::Choice;
-use kith_store::paths;
-use kith_store::paths::path_text;
+use kith_store::paths::{self, path_text};
 use serde::{Deserialize, Serialize};
 
+use super::control::FolderResult;
 use super::discarding::scanned;
 use super::freeing::{Freed, free};
+use super::list::described;
 use super::matching::in_one_folder;
-use super::{Folder, FolderMember, FolderResult, described};
-use crate::common::answers::{Answer, answer, on_disk};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::http::bodies::PATHS_BODY_BYTES_MAX;
-use crate::operation::operations;
+use super::shapes::{Folder, FolderMember};
+use crate::base::answers::{Answer, answer, on_disk};
+use crate::base::bodies::PATHS_BODY_BYTES_MAX;
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::operation::operations;
 
 operations! {
     /// Syncs a path that is excluded, withheld or on demand
@@ -256,10 +257,11 @@ fn copies(folder: &Folder, path: &str) -> Vec<FolderMember> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::samples;
 
     #[test]
     fn a_failing_change_concerns_only_its_own_path() {
-        let mut row = crate::samples::folder().row;
+        let mut row = samples::folder().row;
         row.troubles.push(("a/b".into(), "it is open".into()));
         assert_eq!(["a", "a/b", "c"].map(|path| is_stuck(&row, path)), [true, true, false]);
     }

@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use super::copies::FolderCopy;
 use super::disks::DiskDetails;
-use super::hosting::HostedReplica;
+use super::hosting::{self, HostedReplica};
 use super::notices::FolderNotice;
 use super::offers::FolderOffer;
 use super::replicas::ReplicaDetails;
-use crate::shapes::HexId;
+use crate::base::shapes::HexId;
 
 /// Response to `GET folders`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,7 +24,7 @@ pub struct Folders {
     pub replicas: Vec<HostedReplica>,
     /// The folders of a replaced device that this node neither has nor is offered.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub inherited: Vec<super::InheritedFolder>,
+    pub inherited: Vec<hosting::InheritedFolder>,
 }
 
 /// What a node may do in a folder.

@@ -20,14 +20,15 @@ use serde::{Deserialize, Serialize};
 
 use super::disks::disk_named;
 use super::list::{current, labelled, shown};
-use super::{MemberProgress, find};
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::common::local_path::expand_home;
-use crate::operation::operations;
-use crate::peers::commands::named;
-use crate::shapes::HexId;
+use super::lookup::find;
+use super::shapes::MemberProgress;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::local_path::expand_home;
+use crate::base::lookup::named;
+use crate::base::operation::operations;
+use crate::base::shapes::HexId;
 
 operations! {
     /// Offers a folder to nodes, or changes the access of members

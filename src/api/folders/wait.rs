@@ -14,14 +14,15 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::control::act;
 use super::disks::holders_named;
 use super::list::{current, described, shown};
+use super::lookup::find;
 use super::progress::{Obstacle, check_running, only_here, pending, stay_only_here, warnings};
-use super::{Folder, FolderMember, find};
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::common::local_path::expand_home;
-use crate::operation::operations;
-use crate::shapes::HexId;
+use super::shapes::{Folder, FolderMember};
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::local_path::expand_home;
+use crate::base::operation::operations;
+use crate::base::shapes::HexId;
 
 const TIMEOUT_MS: u64 = 5 * 60 * 1000;
 /// Maximum timeout of a wait: a week.

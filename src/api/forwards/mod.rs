@@ -1,6 +1,6 @@
 //! The routes for ports of this machine that lead to other nodes, and for ports that this node offers.
 
-pub(super) mod shapes;
+pub(crate) mod shapes;
 pub mod tunnel;
 
 use std::time::Duration;
@@ -21,11 +21,11 @@ use self::shapes::{
     Forwarded, Forwards, OfferClient, OfferStopped, Offered, OfferedPort, OfferedPorts,
     OfferedQuery, StdioForward,
 };
-use super::operation::operations;
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::peers::commands::{named, other};
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::lookup::{named, other};
+use crate::base::operation::operations;
 
 const OFFERED_TO_MAX: usize = 256;
 

@@ -4,10 +4,10 @@ use kith_health::{ListedProblem, Mute, Severity, Source, Version};
 use kith_mesh::view::NodeView;
 use kith_text::program::PROGRAM;
 
-use super::Assessment;
+use super::gather::Assessment;
 use super::shapes::{DeviceHealth, Problem, ProblemFolder};
+use crate::base::shapes::HexId;
 use crate::folders::FolderMember;
-use crate::shapes::HexId;
 
 impl Assessment {
     pub(super) fn describe(&self, listed: &ListedProblem) -> Problem {

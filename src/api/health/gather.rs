@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use kith_actors::alarms::Alarm;
 use kith_actors::messages::{
-    FolderOffersWanted, FoldersWanted, LetterEvent, LettersWanted, MailView, MembersWanted,
-    RegistryStatus, StatusWanted,
+    FolderOffersWanted, FoldersWanted, LettersWanted, MembersWanted, RegistryStatus, StatusWanted,
 };
 use kith_actors::services::Request;
 use kith_folders::FolderId;
@@ -16,7 +15,6 @@ use kith_health::{
     Facts, Finding, FolderFacts, Kind, ListedProblem, Observation, ReportKey, ReportKeys, Visit,
     discount_copies, finished_visits, undelivered,
 };
-use kith_mail::rows::LetterState;
 use kith_mesh::access::FolderRole;
 use kith_mesh::peers::PeerProblem;
 use kith_mesh::view::View;
@@ -25,16 +23,15 @@ use kith_store::unix_ms;
 use kith_text::program::KITH;
 
 use super::shapes::Problem;
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::state::health::SentMessages;
 use crate::folders::{Folder, described};
 
 /// How long each part is waited for. A busy actor must not hide the rest.
 const PART_TIMEOUT: Duration = Duration::from_secs(2);
 /// How many of the last sent messages are looked at.
 const MESSAGES_MAX: usize = 10_000;
-/// They are read again after this long at the latest.
-const MESSAGES_EVERY_MS: u64 = 3_600_000;
 
 /// A snapshot of the network.
 pub(crate) struct Assessment {
@@ -172,32 +169,6 @@ fn changed_port(context: &ApiContext) -> Option<Alarm> {
          {usual}{remedy}; to choose one: {KITH} config set network.controller.listen.port PORT"
     );
     Some((Kind::PortChanged, text))
-}
-
-/// The findings about sent messages, which take a read of the database.
-#[derive(Default)]
-pub(super) struct SentMessages {
-    findings: Vec<Finding>,
-    read_ms: u64,
-    /// The number of the last event about messages that they account for.
-    news: u64,
-}
-
-impl SentMessages {
-    fn is_stale(&self, mail: &MailView, now_ms: u64, patience: Duration) -> bool {
-        let has_missed = mail.news.front().is_some_and(|first| first.number > self.news + 1);
-        let mut news = mail.news.iter().filter(|news| news.number > self.news);
-        let age = Duration::from_millis(now_ms.abs_diff(self.read_ms));
-        has_missed
-            || age >= patience.min(Duration::from_millis(MESSAGES_EVERY_MS))
-            || news.any(|news| match news.what {
-                LetterEvent::StateChanged {
-                    state: LetterState::Failed | LetterState::Expired,
-                    ..
-                } => true,
-                _ => !self.findings.is_empty(),
-            })
-    }
 }
 
 async fn messages(context: &ApiContext) -> Vec<Finding> {

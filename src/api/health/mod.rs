@@ -2,13 +2,11 @@
 
 mod describe;
 mod desktop;
-mod disks;
 mod gather;
 pub(super) mod monitor;
 pub(super) mod routes;
 mod shapes;
-mod state;
 
-pub(super) use gather::{Assessment, assess};
-pub use shapes::{AskMute, DeviceHealth, Muted, NetworkHealth, Problem, ProblemFolder};
-pub use state::HealthState;
+pub(super) use self::gather::{Assessment, assess};
+pub use self::shapes::{AskMute, DeviceHealth, Muted, NetworkHealth, Problem, ProblemFolder};
+pub use crate::base::state::health::HealthState;

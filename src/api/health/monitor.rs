@@ -29,9 +29,9 @@ use tokio::time::timeout;
 use super::desktop;
 use super::gather::{Assessment, briefly, gather};
 use super::shapes::Problem;
-use crate::common::context::ApiContext;
+use crate::base::context::ApiContext;
+use crate::base::thread::ApiThread;
 use crate::folders::hosting::hosted;
-use crate::http::server::ApiThread;
 
 /// How often the daemon is checked without a cause.
 const CHECK_EVERY: Duration = cadence::TICK.saturating_mul(2);

@@ -11,13 +11,12 @@ use kith_text::typed::bare;
 
 use super::gather::{assess, briefly};
 use super::shapes::{AskMute, Muted, NetworkHealth};
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::common::resolve_node::NodeLookupError;
-use crate::operation::operations;
-use crate::peers::commands::named;
-use crate::peers::read::Named;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::lookup::{Named, named};
+use crate::base::operation::operations;
+use crate::base::resolve_node::NodeLookupError;
 
 operations! {
     /// Returns the health and the problems of all devices

@@ -3,8 +3,8 @@
 use kith_health::{Area, Severity, Verdict};
 use serde::{Deserialize, Serialize};
 
+use crate::base::shapes::HexId;
 use crate::folders::{FolderFix, FolderMember};
-use crate::shapes::HexId;
 
 /// The folder of a problem.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -17,7 +17,7 @@ use tokio::time::{sleep, timeout};
 
 use super::guard::REQUEST_TIMEOUT;
 use super::server::{CONNECTIONS_MAX, app};
-use crate::common::context::{ApiContext, Drain};
+use crate::base::context::{ApiContext, Drain};
 
 /// Timeout of idle connections.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);

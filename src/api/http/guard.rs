@@ -2,30 +2,28 @@
 
 use std::time::Duration;
 
-use actix_web::HttpMessage;
 use actix_web::body::BoxBody;
 use actix_web::dev::{ServiceRequest, ServiceResponse};
-use actix_web::http::ConnectionType;
 use actix_web::http::header::{
     AUTHORIZATION, CONTENT_LENGTH, HOST, HeaderName, HeaderValue, ORIGIN,
 };
-use actix_web::http::{Method, StatusCode};
+use actix_web::http::{ConnectionType, Method, StatusCode};
 use actix_web::middleware::Next;
-use actix_web::{Error, HttpResponse, ResponseError, web};
+use actix_web::{Error, HttpMessage, HttpResponse, ResponseError, web};
 use kith_mesh::NodeId;
 use kith_store::unix_ms;
 use kith_text::program::KITH;
 
-use super::access::{Authority, Credentials, grant_of, only};
-use super::proof::{self, CHALLENGE_HEADER, PROOF_HEADER};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure, set_security_headers};
+use crate::base::access::{Authority, Credentials, grant_of, only};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure, set_security_headers};
+use crate::base::proof::{self, CHALLENGE_HEADER, PROOF_HEADER};
+use crate::base::state::sessions::{PAGE_HEADER, RUN_HEADER, SESSION, cookies};
 use crate::files::save;
 use crate::routes::limits_of;
 use crate::ui::page;
 use crate::ui::remote_ui::{self, proxy};
 use crate::ui::session::cookie_name;
-use crate::ui::sessions::{PAGE_HEADER, RUN_HEADER, SESSION, cookies};
 
 /// Maximum time from the header of a request to its answer, unless its operation is patient.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);

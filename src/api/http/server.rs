@@ -19,15 +19,16 @@ use kith_store::state_dir::StateDir;
 use kith_store::uploads::Uploads;
 use tokio::sync::{oneshot, watch};
 
-use super::access::AllowedHosts;
-use super::bodies;
 use super::connections;
 use super::guard::guard;
-use crate::common::context::{ApiContext, DaemonInfo, Drain};
+use crate::base::access::AllowedHosts;
+use crate::base::bodies;
+use crate::base::context::{ApiContext, DaemonInfo, Drain};
+use crate::base::state::sessions::Sessions;
+use crate::base::thread::ApiThread;
 use crate::forwards::tunnel;
 use crate::routes;
 use crate::ui::page;
-use crate::ui::sessions::Sessions;
 
 /// Maximum number of concurrent connections.
 pub const CONNECTIONS_MAX: usize = 128;
@@ -159,15 +160,6 @@ pub fn serve(
         ended.await.map_err(|_| std::io::Error::other("its thread has ended"))?
     });
     Ok(RunningApi { addr, stop, server, context })
-}
-
-/// A thread of the API. It ends when this value is dropped.
-pub(crate) struct ApiThread(pub Arbiter);
-
-impl Drop for ApiThread {
-    fn drop(&mut self) {
-        self.0.stop();
-    }
 }
 
 /// The application: all routes behind the guard.

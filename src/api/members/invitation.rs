@@ -21,13 +21,16 @@ use kith_net::interfaces;
 use kith_text::program::KITH;
 use serde::{Deserialize, Serialize};
 
-use super::join_info::public_place;
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::members::{self, AskInvitation, IssuedInvitation};
-use crate::operation::operations;
-use crate::shapes::Router;
+use super::invitations;
+use super::requests::AskInvitation;
+use super::shapes::IssuedInvitation;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::join_info::public_place;
+use crate::base::lookup;
+use crate::base::operation::operations;
+use crate::base::shapes::router::Router;
 
 /// Maximum wait for the router. A router that ignores all three protocols takes 7.5 s to rule out.
 const ROUTER_WAIT: Duration = Duration::from_secs(10);
@@ -113,7 +116,7 @@ operations! {
 }
 
 async fn invitation(context: web::Data<ApiContext>) -> Answer<Invitation> {
-    if members::report(&context).await?.list.is_some() {
+    if lookup::member_list(&context).await?.list.is_some() {
         return Err(refused("with a member list, each invitation is recorded", "use POST"));
     }
     check_settings(&context).await?;
@@ -128,11 +131,11 @@ async fn invite(context: web::Data<ApiContext>, body: web::Bytes) -> Answer<Invi
     };
     let terms = terms.unwrap_or_default();
     check_settings(&context).await?;
-    let issued = match members::report(&context).await?.list {
+    let issued = match lookup::member_list(&context).await?.list {
         Some(_) => {
-            let issued = members::invitations::issue(&context, &terms).await?;
+            let issued = invitations::issue(&context, &terms).await?;
             // The invitation may have begun a new list.
-            members::report(&context).await?.list.map(|list| (list, issued))
+            lookup::member_list(&context).await?.list.map(|list| (list, issued))
         }
         None if terms == AskInvitation::default() => None,
         None => {
@@ -267,7 +270,7 @@ async fn write(
             };
             (
                 line.to_string(),
-                Some(IssuedInvitation::of(&issued, &members::report(context).await?)),
+                Some(IssuedInvitation::of(&issued, &lookup::member_list(context).await?)),
             )
         }
         None => (line.to_string(), None),
@@ -298,8 +301,10 @@ fn admits_known_only(row: &SettingRow) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::shapes::Shaped;
-    use crate::tests::{Fake, get, post};
+    use crate::base::shapes::Shaped;
+    use crate::samples;
+    use crate::testing::Fake;
+    use crate::tests::{get, post};
 
     #[actix::test]
     async fn an_invitation_says_what_its_line_says() {
@@ -316,7 +321,7 @@ mod tests {
     #[test]
     fn a_reachable_member_is_also_named_by_its_address_at_home() {
         let addrs: [SocketAddr; 2] = ["198.51.100.2:1", "10.2.0.5:2"].map(|a| a.parse().unwrap());
-        let mut view = crate::samples::view();
+        let mut view = samples::view();
         view.nodes.retain(|node| node.id != view.me && node.state.is_online());
         view.nodes.truncate(1);
         std::sync::Arc::make_mut(&mut view.nodes[0].card).addrs = List::first_of(addrs);

@@ -6,14 +6,14 @@ use kith_members::{Command, CommandOutcome, KeySource};
 use kith_store::random_secret;
 use kith_text::typed::bare;
 
-use super::{
-    AskInvitation, AskRevoke, Invitations, IssuedInvitation, change, internal, listed, name,
-    new_key, owner_key, report,
-};
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::operation::operations;
+use super::requests::{AskInvitation, AskRevoke};
+use super::shapes::{Invitations, IssuedInvitation};
+use super::{change, internal, listed, name, new_key, owner_key};
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::lookup::member_list;
+use crate::base::operation::operations;
 
 /// How long an invitation is valid by default, in seconds.
 const LIFETIME_S: u64 = 24 * 60 * 60;
@@ -76,7 +76,7 @@ pub(crate) async fn issue(context: &ApiContext, asked: &AskInvitation) -> Result
 }
 
 async fn current(context: &ApiContext) -> Answer<Invitations> {
-    let report = report(context).await?;
+    let report = member_list(context).await?;
     let invitations = report.invitations.iter().map(|issued| IssuedInvitation::of(issued, &report));
     answer(Invitations { invitations: invitations.collect() })
 }

@@ -2,7 +2,6 @@
 
 pub mod invitation;
 pub(super) mod invitations;
-pub mod join_info;
 pub(super) mod rejoin;
 mod requests;
 mod shapes;
@@ -12,7 +11,7 @@ use std::time::Duration;
 
 use actix_web::http::StatusCode;
 use actix_web::web;
-use kith_actors::messages::{ChangeMembers, MembersWanted, PeersWanted, PinsWanted, Refused};
+use kith_actors::messages::{ChangeMembers, PeersWanted, PinsWanted, Refused};
 use kith_members::statement::Name;
 use kith_members::{Command, CommandOutcome, ListReport, ListRole, MemberRow, OwnerKey};
 use kith_mesh::NodeId;
@@ -27,14 +26,15 @@ pub use self::requests::{
 };
 pub use self::shapes::{
     InvitationState, Invitations, IssuedInvitation, ListState, Member, Members, OfferedList,
-    RemovedMember,
+    Rejoin, RemovedMember,
 };
-use super::operation::operations;
-use super::shapes::HexId;
-use crate::common::answers::{Answer, answer, on_disk};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::common::resolve_node::{self, KnownNode};
+use crate::base::answers::{Answer, answer, on_disk};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::lookup::member_list;
+use crate::base::operation::operations;
+use crate::base::resolve_node::{self, KnownNode};
+use crate::base::shapes::HexId;
 
 /// How long a removal waits for online members to confirm it, and how often it checks.
 const CONFIRM_WITHIN: Duration = Duration::from_secs(5);
@@ -94,10 +94,6 @@ operations! {
         [tag = "steer"] 200 "the list", 409 "it was refused";
 }
 
-pub(super) async fn report(context: &ApiContext) -> Result<ListReport, Failure> {
-    context.ask(MembersWanted).await
-}
-
 /// Carries out a command. `what` begins the error.
 async fn change(
     context: &ApiContext,
@@ -111,7 +107,7 @@ async fn change(
 /// Carries out a command, and answers with the list.
 async fn changed(context: &ApiContext, what: &str, command: Command) -> Answer<Members> {
     change(context, what, command).await?;
-    answer(Members::of(&report(context).await?, &context.view()))
+    answer(Members::of(&member_list(context).await?, &context.view()))
 }
 
 fn internal(why: impl ToString) -> Failure {
@@ -141,7 +137,7 @@ fn name(text: &str) -> Result<Name, Failure> {
 /// Finds a node on the list by name or id; this node if none is given. Unlike elsewhere, being online never decides
 /// between two matches. A member counts before a removed node with the same name, and a node before its predecessors.
 async fn listed(context: &ApiContext, what: &str, who: Option<&str>) -> Result<NodeId, Failure> {
-    let report = report(context).await?;
+    let report = member_list(context).await?;
     if report.list.is_none() {
         let refused = Refused { why: kith_members::ListRefusal::NoList.to_string() };
         return Err(Failure::refused(what, refused)
@@ -193,7 +189,7 @@ async fn known_nodes(context: &ApiContext) -> Result<Vec<(NodeId, String)>, Fail
 }
 
 async fn list_members(context: web::Data<ApiContext>) -> Answer<Members> {
-    answer(Members::of(&report(&context).await?, &context.view()))
+    answer(Members::of(&member_list(&context).await?, &context.view()))
 }
 
 async fn enable_members(context: web::Data<ApiContext>) -> Answer<Members> {
@@ -277,7 +273,7 @@ async fn remove_member(
 async fn confirmations(context: &ApiContext, within: Duration) -> Result<ListReport, Failure> {
     let until = Instant::now() + within;
     loop {
-        let report = report(context).await?;
+        let report = member_list(context).await?;
         let pending = report
             .rows
             .iter()
@@ -338,7 +334,7 @@ async fn recovery_code(context: web::Data<ApiContext>) -> Answer<RecoveryCode> {
 
 /// Ends the warning of `doctor`. A full disk must not keep the code from its owner.
 async fn mark_code_as_shown(context: &ApiContext) -> Result<(), Failure> {
-    if let Some((dir, list)) = context.facts.state_dir.clone().zip(report(context).await?.list)
+    if let Some((dir, list)) = context.facts.state_dir.clone().zip(member_list(context).await?.list)
         && let Err(error) = on_disk(move || recovery_mark::set(&dir, &list.to_string())).await
     {
         log::warn!("cannot record that the recovery code was shown: {error}");

@@ -4,7 +4,8 @@ use std::path::Path;
 
 use kith_settings::{ExplainedSetting, read_targets};
 
-use crate::requests::{Rejoin, SettingOrigin};
+use super::shapes::Rejoin;
+use crate::settings::shapes::SettingOrigin;
 
 /// Examines the settings of the next start. Blocks, because it may read the file with the addresses to dial.
 pub(crate) fn rejoin(settings: &[ExplainedSetting]) -> Rejoin {

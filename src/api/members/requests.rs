@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::shapes::HexId;
+use crate::base::shapes::HexId;
 
 /// Body of `POST members/accept`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

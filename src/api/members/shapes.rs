@@ -8,7 +8,8 @@ use kith_mesh::NodeId;
 use kith_mesh::view::View;
 use serde::{Deserialize, Serialize};
 
-use crate::shapes::HexId;
+use crate::base::shapes::HexId;
+use crate::settings::shapes::SettingOrigin;
 
 /// Response to `GET members`, and to most changes of the list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -251,4 +252,15 @@ impl IssuedInvitation {
             replaces: issued.terms.replaces.map(|id| name(report, &id)),
         }
     }
+}
+
+/// How a node that has left gets back into the network. Even if it connects to nobody, former peers that have its
+/// address can connect to it, until its `network.secret` or `network.name` is changed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub struct Rejoin {
+    /// The settings that make it connect to other nodes.
+    pub dials: Vec<SettingOrigin>,
+    /// Where the network's secret is set; null if there is no secret.
+    pub secret_origin: Option<String>,
 }

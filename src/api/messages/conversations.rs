@@ -13,16 +13,17 @@ use kith_text::typed::bare;
 use serde::Deserialize;
 
 use super::correspondents;
-use super::letters::{INBOX_BYTES, bounded, done, typed_digits, unknown};
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::common::resolve_node::PREFIX_DIGITS_MIN;
-use crate::files::deliveries::note_deleted;
-use crate::operation::operations;
-use crate::peers::read::Named;
-use crate::requests::{AskDelete, Deleted};
-use crate::shapes::{Correspondence, Exchanged, HexId};
+use super::deliveries::note_deleted;
+use super::routes::{INBOX_BYTES, bounded, done, typed_digits, unknown};
+use super::shapes::requests::{AskDelete, Deleted};
+use super::shapes::{Correspondence, Exchanged};
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::lookup::Named;
+use crate::base::operation::operations;
+use crate::base::resolve_node::PREFIX_DIGITS_MIN;
+use crate::base::shapes::HexId;
 
 operations! {
     /// Lists the latest messages to and from a node, oldest first

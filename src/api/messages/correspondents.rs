@@ -9,9 +9,9 @@ use kith_mesh::view::View;
 use kith_text::program::KITH;
 use kith_text::typed::bare;
 
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::common::resolve_node::{self, Addressee, NodeLookupError};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::resolve_node::{self, Addressee, NodeLookupError};
 
 /// Maximum length of a text that names a node in a request, in bytes. Labels, addresses and ids are shorter.
 const WHO_BYTES_MAX: usize = 256;

@@ -1,6 +1,8 @@
 //! The routes of messages.
 
 pub(super) mod conversations;
-pub(super) mod correspondents;
-pub(super) mod hermes;
-pub mod letters;
+pub(crate) mod correspondents;
+mod deliveries;
+pub(crate) mod hermes;
+pub mod routes;
+pub(crate) mod shapes;

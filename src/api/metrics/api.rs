@@ -1,8 +1,8 @@
 //! Metrics of the control API.
 
-use super::ApiContext;
 use super::sheet::{MetricSheet, plain};
-use crate::events::slots::STREAMS_MAX;
+use crate::base::context::ApiContext;
+use crate::base::state::streams::STREAMS_MAX;
 
 pub(super) fn add_to(sheet: &mut MetricSheet, context: &ApiContext) {
     let answered = context.requests.now();

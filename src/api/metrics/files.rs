@@ -2,8 +2,7 @@
 
 use kith_actors::messages::File;
 use kith_base::text::variant_name;
-use kith_pieces::rows;
-use kith_pieces::rows::TransferPhase;
+use kith_pieces::rows::{self, TransferPhase};
 
 use super::Scrape;
 use super::sheet::{CounterFamily, MetricSheet, bytes, one, plain, several};

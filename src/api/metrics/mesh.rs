@@ -10,8 +10,9 @@ use kith_mesh::view::{NodeState, View};
 use kith_net::counters::{ByLane, LinkCounters};
 use kith_text::escape;
 
+use super::Scrape;
 use super::sheet::{CounterFamily, Labels, MetricSheet, bytes, one, plain, seconds, several};
-use super::{ApiContext, Scrape};
+use crate::base::context::ApiContext;
 
 /// Maximum number of own links that are reported with their round-trip time. The longest round-trip time of all own
 /// links is always reported.

@@ -4,8 +4,9 @@ use kith_actors::alarms::Topic;
 use kith_actors::lost;
 use kith_text::escape;
 
+use super::Scrape;
 use super::sheet::{MetricSheet, plain, seconds};
-use super::{ApiContext, Scrape};
+use crate::base::context::ApiContext;
 
 pub(super) fn add_to(sheet: &mut MetricSheet, context: &ApiContext, seen: &Scrape) {
     let (facts, tally) = (&context.facts, &context.facts.tally);

@@ -15,8 +15,8 @@ use super::super::routes::all;
 use super::super::shapes::{
     CameEvent, DeletedEvent, FolderEvent, Gone, LogLine, Missed, OutboxEvent, Whole,
 };
-use crate::common::failure::Refusal;
-use crate::ui::sessions::PAGE_HEADER;
+use crate::base::failure::Refusal;
+use crate::base::state::sessions::PAGE_HEADER;
 
 const ABOUT: &str = "The control API of one kith daemon, served on loopback only. The address and token are in `control.addr` \
      and `control.token` in the state directory. Every JSON response has `\"schema\": 1`; fields may be \

@@ -24,8 +24,8 @@ use tokio::sync::watch;
 
 use super::samples::{self, id, view};
 use super::{DaemonInfo, Services, Token};
+use crate::base::join_info::JoinInfo;
 use crate::health::{HealthState, Problem};
-use crate::members::join_info::JoinInfo;
 
 pub const TOKEN: &str = "c0ffee00c0ffee00c0ffee00c0ffee00";
 

@@ -3,20 +3,19 @@
 use kith_pieces::ticket::Ticket;
 
 use super::*;
-use crate::files::deliveries::TicketCache;
+use crate::files::deliveries::tickets_from;
 
 #[actix::test]
 async fn a_conversation_is_searched_from_its_start_again_only_after_a_deletion() {
     let fake = Fake::default();
     let context = context(services(&fake), &Drain::default());
-    let cache = TicketCache::default();
     let send = |seed: u8, name: &str| {
         let ticket = Ticket { bytes: 5, ..Ticket::from(samples::file(seed)) };
         fake.mail.arrive(bob_says(seed, &format!("{name} (5 B)\n{ticket}")));
     };
     let names_and_searches = async || {
         let received = fake.mail.came.lock().unwrap().len() as u64;
-        let tickets = cache.tickets_from(&context, id(2), received, 0).await.unwrap();
+        let tickets = tickets_from(&context, id(2), received, 0).await.unwrap();
         let names: Vec<String> = tickets.into_iter().map(|sent| sent.name).collect();
         let asked = fake.asked.lock().unwrap();
         (names.join(" "), asked.iter().filter(|asked| asked.ends_with(" 0 1000")).count())

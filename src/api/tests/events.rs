@@ -10,7 +10,7 @@ use futures_util::StreamExt;
 use kith_mail::rows::LetterState;
 use tokio::sync::Semaphore;
 
-use super::super::events::slots::STREAMS_MAX;
+use super::super::base::state::streams::STREAMS_MAX;
 use super::super::events::stream;
 use super::*;
 use crate::samples::fetching;

@@ -11,7 +11,7 @@ use kith_mesh::access::FolderRole;
 use serde_json::json;
 
 use super::*;
-use crate::ui::sessions::PAGE_HEADER;
+use crate::base::state::sessions::PAGE_HEADER;
 
 #[actix::test]
 async fn a_test_accepts_no_command() {

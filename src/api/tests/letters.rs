@@ -7,7 +7,7 @@ use kith_mail::rows::LetterState;
 use serde_json::json;
 
 use super::*;
-use crate::messages::letters::TEXT_BYTES_MAX;
+use crate::messages::routes::TEXT_BYTES_MAX;
 use crate::samples::letter_id;
 
 fn asked(fake: &Fake) -> Vec<String> {

@@ -29,14 +29,14 @@ use kith_actors::messages::*;
 use serde_json::Value;
 use tokio::sync::watch;
 
-use super::events::slots::StreamSlots;
+use super::base::state::streams::StreamSlots;
 use super::samples::{self, id, view};
 pub use super::testing::*;
 use super::{Drain, Services};
-use crate::common::context::ApiContext;
-use crate::http::access::AllowedHosts;
+use crate::base::access::AllowedHosts;
+use crate::base::context::ApiContext;
+use crate::base::state::sessions::Sessions;
 use crate::http::server::app;
-use crate::ui::sessions::Sessions;
 
 pub fn context(services: Services, drain: &Drain) -> web::Data<ApiContext> {
     context_of(&Fake::default(), services, drain)

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::ui::sessions::PAGE_HEADER;
+use crate::base::state::sessions::PAGE_HEADER;
 
 /// A request from a browser, without the token.
 fn browser(method: Method, path: &str) -> TestRequest {

@@ -6,7 +6,6 @@
 
 mod client;
 pub(crate) mod proxy;
-pub(crate) mod server;
 
 use std::time::Duration;
 
@@ -22,15 +21,15 @@ use serde::{Deserialize, Serialize};
 
 use self::client::RemoteError;
 use super::session::save_or_warn;
-use super::sessions::{KEY_LIFE, SESSION_LINK};
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::http::access::grant_of;
-use crate::operation::operations;
-use crate::peers::commands::named;
-use crate::requests::SessionLink;
-use crate::shapes::HexId;
+use super::shapes::SessionLink;
+use crate::base::access::grant_of;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::lookup::named;
+use crate::base::operation::operations;
+use crate::base::shapes::HexId;
+use crate::base::state::sessions::{KEY_LIFE, SESSION_LINK};
 
 /// Timeout for getting a sign-in link from another node, including the wait for a connection.
 pub const LINK_TIMEOUT: Duration = Duration::from_secs(25);

@@ -11,14 +11,14 @@ use kith_store::unix_ms;
 use kith_text::program::KITH;
 
 use super::remote_ui::{is_link_request, local_only};
-use super::sessions::{KEY_LIFE, SESSION_LIFE, SignIn, cookies};
-use crate::common::answers::{Answer, answer, on_disk};
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::http::access::{Authority, grant_of, only};
-use crate::operation::operations;
-use crate::requests::{AskSession, Session, SessionLink};
-use crate::shapes::{HexId, Shaped};
+use super::shapes::{AskSession, Session, SessionLink};
+use crate::base::access::{Authority, grant_of, only};
+use crate::base::answers::{Answer, answer, on_disk};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::operation::operations;
+use crate::base::shapes::{HexId, Shaped};
+use crate::base::state::sessions::{KEY_LIFE, SESSION_LIFE, SignIn, cookies};
 
 operations! {
     /// Creates a sign-in link for the web UI

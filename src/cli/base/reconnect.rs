@@ -6,7 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use kith_api::folders::Folder;
-use kith_api::requests::AskWho;
+use kith_api::shapes::AskWho;
 use kith_api::{NO_REPLY, op};
 
 use super::client::{Client, poll};

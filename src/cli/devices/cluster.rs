@@ -2,7 +2,7 @@
 
 use kith_api::op;
 use kith_api::query::{AskQuery, QueryResult, QueryState};
-use kith_api::requests::AskShout;
+use kith_api::shapes::AskShout;
 use kith_api::tags::{AskTags, OwnTags};
 use kith_text::program::KITH;
 use kith_text::{escape, first_few, quantity, tame};

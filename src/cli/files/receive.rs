@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use kith_api::pieces::AHEAD;
-use kith_api::requests::{Begun, Came};
-use kith_api::shapes::{AskReceive, Delivery, HexFile, HexId, HexLetter, Transfer};
+use kith_api::shapes::{AskReceive, Begun, Came, Delivery, HexFile, HexId, HexLetter, Transfer};
 use kith_api::{attachments, op};
 use kith_pieces::deliveries::DeliveryState;
 use kith_text::program::KITH;

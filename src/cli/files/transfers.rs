@@ -1,8 +1,7 @@
 //! `transfers`, `pieces` and `forget`.
 
 use kith_api::op;
-use kith_api::requests::AskFile;
-use kith_api::shapes::{Pieces, Transfers};
+use kith_api::shapes::{AskFile, Pieces, Transfers};
 use kith_text::escape;
 
 use super::table;

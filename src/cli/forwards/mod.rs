@@ -10,11 +10,10 @@ mod table;
 use std::io::Write;
 
 use kith_api::op;
-use kith_api::requests::{
+use kith_api::shapes::{
     AskForward, AskForwardCheck, AskForwardStop, AskOffer, AskOfferStop, Forward, ForwardChecked,
-    Offered, OfferedPort,
+    NodeState, Offered, OfferedPort,
 };
-use kith_api::shapes::NodeState;
 use kith_streams::forward_spec::{CANNOT_LISTEN, node_and_port};
 use kith_streams::offer::PortOffer;
 use kith_text::program::{KITH, PROGRAM};

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use kith_api::op;
-use kith_api::requests::Forwards;
+use kith_api::shapes::Forwards;
 use kith_store::departure::DEPARTURE_FILE;
 use kith_text::program::KITH;
 

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use kith_actors::messages::ForwardSource;
-use kith_api::requests::{Forwards, OfferClient};
+use kith_api::shapes::{Forwards, OfferClient};
 use kith_base::text::variant_name;
 use kith_text::{escape, size};
 

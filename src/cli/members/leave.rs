@@ -3,10 +3,10 @@
 use std::io::{self, IsTerminal};
 use std::time::{Duration, Instant};
 
+use kith_api::members::Rejoin;
 use kith_api::members::{AskRemoveMember, Member, Members};
 use kith_api::op;
-use kith_api::requests::{AskConnect, Rejoin};
-use kith_api::shapes::Peer;
+use kith_api::shapes::{AskConnect, Peer};
 use kith_members::ListRole;
 use kith_mesh::peers::REFUSED_AS_REMOVED;
 use kith_text::program::{KITH, PROGRAM};

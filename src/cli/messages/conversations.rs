@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use kith_api::requests::{AskDelete, Came};
-use kith_api::shapes::{Correspondence, Deliveries, HexLetter, Letter, Letters, Relays};
+use kith_api::shapes::{
+    AskDelete, Came, Correspondence, Deliveries, HexLetter, Letter, Letters, Relays,
+};
 use kith_api::{attachments, op};
 use kith_pieces::deliveries::DeliveryState;
 use kith_pieces::ticket::Ticket;

@@ -12,8 +12,9 @@ use std::time::{Duration, Instant};
 
 use kith_api::letters::TEXT_BYTES_MAX;
 use kith_api::pieces::WAIT_MS_MAX;
-use kith_api::requests::{AskAcknowledge, AskPush, Came};
-use kith_api::shapes::{Graph, HexId, Inbox, Letter, Pushed, Received};
+use kith_api::shapes::{
+    AskAcknowledge, AskPush, Came, Graph, HexId, Inbox, Letter, Pushed, Received,
+};
 use kith_api::{attachments, op};
 use kith_base::text::variant_name;
 use kith_mail::order::in_written_order;

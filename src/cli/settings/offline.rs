@@ -6,8 +6,7 @@ use std::path::Path;
 
 use data_encoding::HEXLOWER;
 use kith_actors::messages::SettingRow;
-use kith_api::requests::{Checked, Config, Wrong};
-use kith_api::shapes::Shaped;
+use kith_api::shapes::{Checked, Config, Shaped, Wrong};
 use kith_os::{access, canonical};
 use kith_settings::{
     ALIASES, Problems, Sources, check_profile_name, config_home, edit, in_settings, ports,

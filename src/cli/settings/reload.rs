@@ -2,7 +2,7 @@
 
 use kith_actors::messages::Reloaded;
 use kith_api::op;
-use kith_api::requests::Config;
+use kith_api::shapes::Config;
 use kith_settings::OverriddenSetting;
 use kith_text::escape_to;
 use kith_text::program::KITH;

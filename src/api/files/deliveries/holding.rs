@@ -8,9 +8,9 @@ use kith_pieces::deliveries::{HoldingState, InboxTicket};
 use tokio::time::{sleep, timeout};
 
 use super::incoming::recent_tickets;
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::members;
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::lookup;
 
 /// The least time between two readings of the inbox.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -38,7 +38,7 @@ pub(crate) async fn follow_inbox(context: web::Data<ApiContext>) {
 }
 
 async fn read_inbox(context: &ApiContext) -> Result<(), Failure> {
-    let access = members::report(context).await?.access;
+    let access = lookup::member_list(context).await?.access;
     let tickets = recent_tickets(context, None).await?;
     let tickets = tickets.into_iter().map(|sent| {
         let is_trusted =

@@ -13,12 +13,14 @@ use kith_pieces::rows::Bottleneck;
 use kith_pieces::ticket::Ticket;
 use kith_store::unix_ms;
 
-use super::tickets::{SentTicket, UNREADABLE};
+use super::tickets::{UNREADABLE, tickets_from};
 use super::{OtherEnds, holding};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::messages::letters::done;
-use crate::shapes::{Delivery, HexFile, HexId, HexLetter};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::shapes::{HexFile, HexId, HexLetter};
+use crate::base::state::tickets::SentTicket;
+use crate::files::shapes::deliveries::Delivery;
+use crate::messages::routes::done;
 
 pub(super) async fn list(
     context: &ApiContext,
@@ -117,9 +119,7 @@ pub(super) async fn recent_tickets(
     let recent = conversations.iter().filter(|with| with.received > 0 && with.last_ms >= since_ms);
     let mut tickets = Vec::new();
     for talk in recent {
-        tickets.extend(
-            context.tickets.tickets_from(context, talk.with, talk.received, since_ms).await?,
-        );
+        tickets.extend(tickets_from(context, talk.with, talk.received, since_ms).await?);
     }
     tickets.sort_by_key(|sent| sent.received_ms);
     Ok(in_written_order(tickets, |sent| Some((sent.from, sent.order))))

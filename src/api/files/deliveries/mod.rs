@@ -10,9 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::{HttpResponse, web};
-use kith_actors::messages::{
-    DeclineFiles, Deleting, DeliveriesWanted, DeliveryFilter, GetFile, Refused,
-};
+use kith_actors::messages::{DeliveriesWanted, DeliveryFilter, GetFile, Refused};
 use kith_mesh::NodeId;
 use kith_mesh::access::Access;
 use kith_mesh::view::View;
@@ -22,18 +20,21 @@ use serde::Deserialize;
 use tokio::time::timeout;
 
 pub(crate) use self::holding::follow_inbox;
-pub(crate) use self::sent::{note_sent, recently_sent, ticketed_files};
-pub(crate) use self::tickets::TicketCache;
+pub(crate) use self::sent::recently_sent;
+#[cfg(test)]
+pub(crate) use self::tickets::tickets_from;
 use super::pieces::{check_wait, download, parse_ticket};
-use crate::common::answers::{Answer, answer};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::common::local_path::absolute;
-use crate::members;
+use super::shapes::Transfer;
+use super::shapes::deliveries::{AskReceive, Deliveries};
+use super::shapes::requests::Begun;
+use crate::base::answers::{Answer, answer};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::local_path::absolute;
+use crate::base::lookup;
+use crate::base::operation::operations;
+use crate::base::shapes::HexLetter;
 use crate::messages::correspondents;
-use crate::operation::operations;
-use crate::requests::Begun;
-use crate::shapes::{AskReceive, Deliveries, HexLetter, Transfer};
 
 operations! {
     /// Lists the files that were sent to and from this node, with their states
@@ -121,7 +122,7 @@ impl OtherEnds {
         // The view has every member, so only a node that it lacks can be removed.
         let access = match peers.all(|peer| view.node(&peer).is_some()) {
             true => Arc::default(),
-            false => members::report(context).await?.access,
+            false => lookup::member_list(context).await?.access,
         };
         Ok(OtherEnds { view, access })
     }
@@ -170,20 +171,6 @@ async fn receive_file(
     }
     let sent_by = Some(SentBy { peer: from.0, message: message.0.0 });
     download(&context, GetFile { ticket, out, force, sent_by }).await
-}
-
-/// Tells the senders of deleted messages that their files are declined.
-pub(crate) async fn note_deleted(context: &ApiContext, which: &Deleting) -> Result<(), Failure> {
-    let declined: Vec<DeclineFiles> = match which {
-        Deleting::Conversation(from) => vec![DeclineFiles { from: *from, message: None }],
-        Deleting::Letters(letters) => (letters.iter())
-            .filter_map(|found| Some(DeclineFiles { from: found.from?, message: Some(found.id) }))
-            .collect(),
-    };
-    for message in declined {
-        context.ask(message).await?;
-    }
-    Ok(())
 }
 
 /// Gives downloads that have no manifest yet the names that their messages state.

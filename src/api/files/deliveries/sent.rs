@@ -3,7 +3,7 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use kith_actors::messages::{DeliveriesWanted, DeliveryFilter, FilesSent, LetterWanted};
+use kith_actors::messages::{DeliveriesWanted, DeliveryFilter, LetterWanted};
 use kith_mail::LetterId;
 use kith_mail::rows::{LetterState, OutLetter};
 use kith_mesh::record::LIST_TAG;
@@ -11,39 +11,16 @@ use kith_pieces::FileId;
 use kith_pieces::deliveries::{
     DeliveryDirection, DeliveryOutcome, DeliveryRow, DeliveryState, HoldingState,
 };
-use kith_pieces::ticket::Ticket;
 
 use super::{OtherEnd, OtherEnds, holding};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::messages::letters::done;
-use crate::shapes::{Delivery, HexFile, HexId, HexLetter};
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::shapes::{HexFile, HexId, HexLetter};
+use crate::files::shapes::deliveries::Delivery;
+use crate::messages::routes::done;
 
 /// Maximum number of received files in `GET transfers`.
 const RECENT_MAX: usize = 64;
-
-/// The files whose tickets are in the body of a message.
-pub(crate) fn ticketed_files(body: &[u8]) -> Vec<FileId> {
-    let text = std::str::from_utf8(body).unwrap_or_default();
-    Ticket::all_in(text).into_iter().map(|ticket| ticket.file).collect()
-}
-
-/// Begins the deliveries of a message's files. The message is sent anyway, so a failure is only a warning.
-pub(crate) async fn note_sent(
-    context: &ApiContext,
-    letter: &OutLetter,
-    files: Vec<FileId>,
-) -> Option<String> {
-    if files.is_empty() {
-        return None;
-    }
-    let sent = FilesSent { to: letter.reader, message: letter.id, files };
-    let why = match context.ask(sent).await {
-        Ok(saved) => saved.err()?.why,
-        Err(_) => "the daemon is busy or restarting".into(),
-    };
-    Some(format!("the state of the files may be lost: {why}"))
-}
 
 /// The sent files that are not received, and the latest others.
 pub(crate) async fn recently_sent(context: &ApiContext) -> Result<Vec<Delivery>, Failure> {

@@ -4,12 +4,12 @@ mod split;
 
 use actix_web::web;
 use serde::{Deserialize, Serialize};
-pub use split::{SplitText, split_tickets};
 
-use crate::common::answers::{Answer, answer};
-use crate::common::failure::Failure;
-use crate::operation::operations;
-use crate::shapes::HexFile;
+pub use self::split::{SplitText, split_tickets};
+use crate::base::answers::{Answer, answer};
+use crate::base::failure::Failure;
+use crate::base::operation::operations;
+use crate::base::shapes::HexFile;
 
 pub const TEXTS_MAX: usize = 1000;
 /// Maximum length of the request body in bytes: room for the longest message, even if JSON escapes double it.

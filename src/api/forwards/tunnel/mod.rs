@@ -17,9 +17,9 @@ use kith_streams::forward_spec::node_and_port;
 use serde::Deserialize;
 
 use self::frames::{FRAMED, TunnelFrame};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::peers::commands::named;
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::lookup::named;
 
 /// How long a tunnel without frames may take to reach its port; shorter than the timeout of a request.
 const BARE_WITHIN: Duration = Duration::from_millis(4500);

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-use crate::common::answers::on_disk;
+use crate::base::answers::on_disk;
 
 /// Room for a text of 64 KiB and its recipient.
 const REQUEST_BYTES_MAX: usize = 65 << 10;

@@ -19,10 +19,10 @@ use tokio::net::TcpListener;
 use self::connection::TextConnection;
 use self::protocol::{BadTextRequest, TextRequest};
 use super::correspondents::connected_ip;
-use super::letters::{self, INBOX_BYTES, done};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
-use crate::requests::AskPush;
+use super::routes::{self, INBOX_BYTES, done};
+use super::shapes::requests::AskPush;
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
 
 /// Maximum number of clients served at once. Others wait in the listen queue.
 const CLIENTS_MAX: usize = 16;
@@ -97,7 +97,7 @@ async fn handle(
     match protocol::parse(&request)? {
         TextRequest::Push { to, text } => {
             let asked = AskPush { to: to.into(), text: Some(text.into()), ..AskPush::default() };
-            letters::push(context, web::Json(asked)).await?;
+            routes::push(context, web::Json(asked)).await?;
             Ok(Some("SUCCESS"))
         }
         TextRequest::Pull => Ok((pull(connection, &context).await? == 0).then_some("SUCCESS 0\n")),

@@ -16,9 +16,9 @@ use kith_streams::forwarder::{NOT_GRANTED, WEB_UI_PORT};
 use kith_text::device_argument;
 use kith_text::program::{KITH, PROGRAM};
 
-use crate::common::context::ApiContext;
-use crate::common::failure::{Code, Failure};
-use crate::ui::sessions::{HOST_HEADER, RUN_HEADER};
+use crate::base::context::ApiContext;
+use crate::base::failure::{Code, Failure};
+use crate::base::state::sessions::{HOST_HEADER, RUN_HEADER};
 
 /// Why a request to another node's web UI failed.
 #[derive(Debug)]

@@ -18,11 +18,11 @@ use hyper::http::response::Parts;
 use kith_mesh::NodeId;
 
 use super::client::{self, RemoteError};
-use crate::common::context::ApiContext;
-use crate::common::failure::Failure;
+use crate::base::context::ApiContext;
+use crate::base::failure::Failure;
+use crate::base::state::sessions::{PAGE_HEADER, RUN_HEADER, cookies};
 use crate::ui::page::POLICY;
 use crate::ui::session::{remote_cookie_name, session_cookie};
-use crate::ui::sessions::{PAGE_HEADER, RUN_HEADER, cookies};
 
 const REQUEST_HEADERS: [&str; 6] =
     ["accept", "content-length", "content-type", "if-range", "range", PAGE_HEADER];
@@ -128,6 +128,7 @@ mod tests {
     use actix_web::test::TestRequest;
 
     use super::*;
+    use crate::ui::remote_ui;
 
     const NAS: NodeId = NodeId([0xab; 32]);
 
@@ -137,7 +138,7 @@ mod tests {
             .uri("/api/v1/session/link?a=b")
             .insert_header(("cookie", "kith-7777=local; kith-abababab=own; kith-cdcdcdcd=third"))
             .insert_header(("authorization", "Bearer token"))
-            .insert_header((super::super::LINK_HEADER, "1"))
+            .insert_header((remote_ui::LINK_HEADER, "1"))
             .insert_header((PAGE_HEADER, "page"))
             .to_http_request();
         let sent = outgoing(&request, NAS).body(()).unwrap();

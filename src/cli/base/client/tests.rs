@@ -4,9 +4,8 @@ use std::sync::atomic::AtomicUsize;
 
 use kith_actors::messages::{PiecesView, Transfer};
 use kith_api::Drain;
-use kith_api::requests::AskGet;
 use kith_api::samples::{file, letter_id, shared, view};
-use kith_api::shapes::{Graph, Shaped};
+use kith_api::shapes::{AskGet, Graph, Shaped};
 use kith_api::testing::{Fake, TOKEN, bob_says, facts, services};
 use kith_mail::LetterId;
 use kith_mail::rows::{InLetter, LetterState};

@@ -1,7 +1,6 @@
 //! Formats routes and round-trip times.
 
-use kith_api::requests::Ping;
-use kith_api::shapes::{Graph, HexId, Link, LinkState, Path, Step};
+use kith_api::shapes::{Graph, HexId, Link, LinkState, Path, Ping, Step};
 use kith_text::typed::name_part;
 use kith_text::{escape, escape_to};
 

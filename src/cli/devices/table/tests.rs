@@ -1,8 +1,7 @@
 use kith_actors::messages::{self, PeerRow};
 use kith_api::path::cheapest;
-use kith_api::requests::Ping;
 use kith_api::samples::{self, id, linked, view};
-use kith_api::shapes::{Health, Path};
+use kith_api::shapes::{Health, Path, Ping};
 use kith_mesh::peers::Evidence;
 
 use super::route::{path, ping};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use data_encoding::HEXLOWER;
-use kith_api::requests::Forwards;
+use kith_api::shapes::Forwards;
 use kith_store::random_secret;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};

@@ -1,7 +1,7 @@
 //! Tries the addresses of an invitation, and reports if nobody answers.
 
 use kith_api::op;
-use kith_api::requests::AskConnect;
+use kith_api::shapes::AskConnect;
 use kith_mesh::proxy::Proxy;
 use kith_text::escape;
 

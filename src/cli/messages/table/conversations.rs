@@ -1,7 +1,6 @@
 //! Both sides of a conversation.
 
-use kith_api::requests::Deleted;
-use kith_api::shapes::{Correspondence, Exchanged};
+use kith_api::shapes::{Correspondence, Deleted, Exchanged};
 use kith_base::text::variant_name;
 use kith_mail::rows::LetterState;
 use kith_text::escape_to;
