@@ -25,13 +25,15 @@ fn run() -> std::process::ExitCode {
         Err(exit) => exit.into(),
         Ok(line) => {
             cli::name_program(&line);
-            match &line.verb {
+            match &line.command {
                 None => daemon::run(&line.flags).into(),
-                Some(cli::Verb::Serve { throwaway: true, .. }) => {
+                Some(cli::Command::Serve { throwaway: true, .. }) => {
                     daemon::run_throwaway(&line.flags).into()
                 }
-                Some(cli::Verb::Serve { detach, .. }) => daemon::serve(&line.flags, *detach).into(),
-                Some(verb) => cli::run(&line.flags, verb, daemon::effective).into(),
+                Some(cli::Command::Serve { detach, .. }) => {
+                    daemon::serve(&line.flags, *detach).into()
+                }
+                Some(command) => cli::run(&line.flags, command, daemon::effective).into(),
             }
         }
     }

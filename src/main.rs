@@ -1,4 +1,4 @@
-//! `kith`: runs the daemon, or the verb on the command line.
+//! `kith`: runs the daemon, or the command on the command line.
 #![forbid(unsafe_code)]
 
 fn main() -> std::process::ExitCode {

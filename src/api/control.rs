@@ -1,4 +1,4 @@
-//! The Control actor: serves the API, and writes the files that verbs and people read.
+//! The Control actor: serves the API, and writes the files that commands and people read.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::PathBuf;
@@ -29,7 +29,7 @@ use crate::http::server::{ApiError, Endpoint, RunningApi, serve};
 use crate::messages::hermes;
 
 pub const ADDR_FILE: &str = "control.addr";
-/// How often the files with the API's address and token are checked. Verbs find the daemon with these files.
+/// How often the files with the API's address and token are checked. Commands find the daemon with these files.
 const LOOK_EVERY: Duration = cadence::TICK;
 /// How long a change of the graph waits to be written, for each link in the graph, but not more than
 /// [`WRITE_AFTER_MAX`]. Writing a large graph takes long, and should not delay the news of the change itself.
@@ -170,7 +170,7 @@ impl Control {
             self.plan.dir = Arc::new(runtime::open()?);
         }
         if let Some(known_by) = &self.plan.known_by {
-            // If the symbolic link cannot be created, verbs still find the daemon by its state directory.
+            // If the symbolic link cannot be created, commands still find the daemon by its state directory.
             let _ = runtime::link(known_by, self.plan.dir.path());
         }
         self.plan.dir.write_if_changed(TOKEN, &self.plan.token)?;

@@ -38,6 +38,7 @@ mod ui;
 pub use kith_actors::services::Services;
 
 pub use self::base::access::Token;
+pub use self::base::answers::WAIT_MS_MAX;
 pub use self::base::context::{DaemonInfo, Drain, RestartCheck};
 pub use self::base::{failure, join_info, operation, proof, resolve_node};
 pub use self::devices::commands::{NO_REPLY, SHOUT_BYTES_MAX};

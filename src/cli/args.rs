@@ -10,7 +10,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::builder::{PathBufValueParser, TypedValueParser};
-use clap::{Arg, Command, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{Arg, CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::Shell;
 use kith_os::shell::expand_home;
 
@@ -24,7 +24,7 @@ use crate::cli::devices::args::{GraphFormat, QueryArgs, TagArgs, TagSelection};
 use crate::cli::doctor::args::DoctorArgs;
 use crate::cli::files::args::link::LinkArgs;
 use crate::cli::files::args::{Follow, ReceiveArgs, SendArgs, transfer};
-use crate::cli::folders::args::FolderVerb;
+use crate::cli::folders::args::FolderCommand;
 use crate::cli::folders::args::everyday::{self, BackupArgs, RestoreOrRecoverArgs, SyncArgs};
 use crate::cli::forwards::args::{ForwardArgs, OfferArgs};
 use crate::cli::health::args::{MuteArgs, StatusArgs};
@@ -32,8 +32,8 @@ use crate::cli::hooks::args::{EventsArgs, HooksArgs};
 use crate::cli::members::args::{
     InviteArgs, JoinArgs, LeaveArgs, MembersArgs, RemoveArgs, RenameArgs,
 };
-use crate::cli::messages::args::{LettersArgs, MsgArgs, PullArgs, PushArgs};
-use crate::cli::settings::args::ConfigVerb;
+use crate::cli::messages::args::{MessagesArgs, MsgArgs, PullArgs, PushArgs};
+use crate::cli::settings::args::ConfigCommand;
 use crate::cli::setup::args::{LogsArgs, RelaunchArgs, StopArgs, TrialArgs, UpArgs};
 use crate::cli::web_ui::args::OpenArgs;
 
@@ -50,7 +50,7 @@ pub struct Cli {
     pub flags: Flags,
     /// The command; without one, the daemon runs.
     #[command(subcommand)]
-    pub verb: Option<Verb>,
+    pub command: Option<Command>,
 }
 
 const EXITS: &str = "Exit status: 0 success, 1 failure, 2 invalid usage or configuration,\n\
@@ -58,7 +58,7 @@ const EXITS: &str = "Exit status: 0 success, 1 failure, 2 invalid usage or confi
 
 /// The commands. WHO is a node id, its first 8 or more digits, a name, or IP:port.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
-pub enum Verb {
+pub enum Command {
     /// Create or join a network, and run kith as a service
     #[command(after_help = setup::args::UP)]
     Up(UpArgs),
@@ -121,7 +121,7 @@ pub enum Verb {
     Folder {
         /// The folder command
         #[command(subcommand)]
-        verb: FolderVerb,
+        command: FolderCommand,
     },
     /// Send files or directories to a device
     Send(SendArgs),
@@ -179,7 +179,7 @@ pub enum Verb {
     Pull(PullArgs),
     /// List conversations, and sent messages that are pending or have failed
     #[command(name = "messages", visible_alias = "letters")]
-    Letters(LettersArgs),
+    Letters(MessagesArgs),
     /// Log in to a device that offers port 22
     #[command(after_help = forwards::args::SSH)]
     Ssh {
@@ -250,7 +250,7 @@ pub enum Verb {
     Config {
         /// One setting.
         #[command(subcommand)]
-        verb: Option<ConfigVerb>,
+        command: Option<ConfigCommand>,
         /// Print JSON
         #[arg(long)]
         json: bool,
@@ -401,12 +401,12 @@ pub enum Verb {
 }
 
 /// The command line, under the name by which the program was called.
-pub(super) fn command() -> Command {
+pub(super) fn command() -> clap::Command {
     under(called())
 }
 
 /// The command line with this name in its usage lines.
-pub(super) fn under(name: &'static str) -> Command {
+pub(super) fn under(name: &'static str) -> clap::Command {
     Cli::command().name(name)
 }
 
@@ -424,14 +424,14 @@ pub fn read(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Erro
     let said = expanding_home(with_help).try_get_matches_from(&words);
     let said = guesses::review(&words, said)?;
     let mut cli = Cli::from_arg_matches(&said).map_err(|error| error.format(&mut command()))?;
-    if let Some(Verb::Msg(msg)) = &mut cli.verb {
+    if let Some(Command::Msg(msg)) = &mut cli.command {
         msg.take_recipients_from_flag();
     }
     Ok(cli)
 }
 
 /// Applies [`expand_home`] to every path argument of a command and its subcommands.
-fn expanding_home(command: Command) -> Command {
+fn expanding_home(command: clap::Command) -> clap::Command {
     let expanding = |arg: Arg| {
         if arg.get_value_parser().type_id() == TypeId::of::<PathBuf>() {
             arg.value_parser(PathBufValueParser::new().map(expand_home))
@@ -442,17 +442,17 @@ fn expanding_home(command: Command) -> Command {
     command.mut_args(expanding).mut_subcommands(expanding_home)
 }
 
-/// Fails if there are flags for running a daemon, but the verb runs none.
+/// Fails if there are flags for running a daemon, but the command runs none.
 pub(super) fn fits(cli: &Cli) -> Result<(), CliError> {
     let reads_settings = matches!(
-        cli.verb,
+        cli.command,
         None | Some(
-            Verb::Join(_)
-                | Verb::Up(_)
-                | Verb::Serve { .. }
-                | Verb::Check { .. }
-                | Verb::Doctor(_)
-                | Verb::Config { running: false, verb: None, .. }
+            Command::Join(_)
+                | Command::Up(_)
+                | Command::Serve { .. }
+                | Command::Check { .. }
+                | Command::Doctor(_)
+                | Command::Config { running: false, command: None, .. }
         )
     );
     if reads_settings || cli.flags.running == RunFlags::default() {
@@ -524,7 +524,7 @@ mod tests {
             let cli = read(line).expect(line);
             assert_eq!(cli.flags.profile.as_deref(), Some("bob"));
             let show = ShowLive { json: true, watch: false };
-            assert_eq!(cli.verb, Some(Verb::Peers { show, only: TagSelection::default() }));
+            assert_eq!(cli.command, Some(Command::Peers { show, only: TagSelection::default() }));
         }
         let cli = read("node --connect 127.0.0.1:1 --connect 127.0.0.1:2,host:3").expect("three");
         assert_eq!(cli.flags.running.connect.len(), 3);
@@ -534,8 +534,8 @@ mod tests {
     fn a_letter_may_say_what_looks_like_a_flag() {
         let said = |line: &[&str]| {
             let words = ["node", "push", "--to", "bob"].iter().chain(line);
-            match parse(words.map(Into::into)).expect("good").verb {
-                Some(Verb::Push(push)) => (push.msg, push.stdin),
+            match parse(words.map(Into::into)).expect("good").command {
+                Some(Command::Push(push)) => (push.msg, push.stdin),
                 other => panic!("{other:?}"),
             }
         };
@@ -565,8 +565,8 @@ mod tests {
             ("get T --timeout 10m", "get T --timeout 600"),
             ("send f --to a -w --timeout 1h", "send f --to a -w --timeout 3600"),
         ] {
-            let verb = |words: &str| read(&format!("kith {words}")).expect(words).verb;
-            assert_eq!(verb(alias), verb(command));
+            let parsed = |words: &str| read(&format!("kith {words}")).expect(words).command;
+            assert_eq!(parsed(alias), parsed(command));
         }
     }
 

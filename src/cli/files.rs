@@ -332,7 +332,7 @@ fn patient(until: Option<Instant>) -> impl FnMut(&Transfer) -> Result<u64, CliEr
     move |now| wait_ms_until(until).ok_or_else(|| too_long(now))
 }
 
-/// The transfer that a verb waits for.
+/// The transfer that a command waits for.
 pub(super) struct Awaited {
     transfer: u64,
     kind: Kind,

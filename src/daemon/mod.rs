@@ -253,7 +253,7 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     let voice = StdoutPrinter::new(settings.network.prints_pings())
         .map_err(|e| failed("cannot start a thread", &e, ""))?;
     let tally = shared.counters.clone();
-    // Without a configuration directory, verbs find this daemon by its state directory.
+    // Without a configuration directory, commands find this daemon by its state directory.
     let known_by = known_by(&sources).or_else(|| loaded.state_dir.clone());
     let control = control(flags, &loaded, state.clone(), &said, &identity, listen, tally)?;
     let crypto: Arc<dyn Crypto + Send + Sync> = Arc::new(identity);
@@ -515,7 +515,7 @@ fn control(
         picks_port(&flags.sources(), loaded).then_some(listen.port()),
     );
     let (has_state, runtime_dir) = (state.is_some(), || {
-        // A daemon without a state directory writes its address and token to a runtime directory, so that verbs find
+        // A daemon without a state directory writes its address and token to a runtime directory, so that commands find
         // it.
         runtime::open().map(Arc::new).map_err(|e| {
             failed("cannot make a directory for the control API", &chain(&e), "set XDG_RUNTIME_DIR")

@@ -166,7 +166,7 @@ fn page(mut command: Command) -> std::io::Result<String> {
     Ok(String::from_utf8_lossy(&out).into_owned())
 }
 
-/// Describes a verb: usage, purpose and its own flags. Global flags are in the section of options.
+/// Describes a command: usage, purpose and its own flags. Global flags are in the section of options.
 fn describe(roff: &mut Roff, verb: &Command) {
     let usage = verb.clone().render_usage().to_string();
     let usage = usage.lines().next().unwrap_or_default().replace(" [OPTIONS]", "");
@@ -226,7 +226,7 @@ mod tests {
 
     use super::*;
 
-    /// All verbs, including nested ones.
+    /// All commands, including nested ones.
     fn verbs() -> Vec<String> {
         let below = |verb: &Command| {
             let name = verb.get_name().to_owned();

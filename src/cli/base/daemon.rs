@@ -1,4 +1,4 @@
-//! Finds the daemon that a verb addresses.
+//! Finds the daemon that a command addresses.
 
 use std::fs;
 use std::io::{self, ErrorKind};

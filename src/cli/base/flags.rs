@@ -151,7 +151,7 @@ impl Flags {
     }
 }
 
-/// How a verb that shows what changes shows it.
+/// How a command that shows what changes shows it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
 pub struct ShowLive {
     /// Print JSON (with --watch: one line per change)

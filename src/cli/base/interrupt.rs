@@ -1,4 +1,4 @@
-//! Handles Ctrl-C in verbs that wait for the daemon.
+//! Handles Ctrl-C in commands that wait for the daemon.
 
 use super::terminal_style::print_aside;
 

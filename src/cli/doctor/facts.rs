@@ -164,7 +164,7 @@ pub enum DaemonAnswer {
     Answers(Box<DaemonFacts>),
     /// The daemon did not answer.
     Silent {
-        /// The exit status of a verb if the daemon does not answer.
+        /// The exit status of a command if the daemon does not answer.
         exit: Exit,
         why: String,
         remedy: String,

@@ -30,7 +30,7 @@ use kith_api::op;
 use kith_api::operation::Request;
 use serde::de::DeserializeOwned;
 
-use self::args::FolderVerb;
+use self::args::FolderCommand;
 use crate::cli::base::client::{Client, Reply};
 use crate::cli::base::daemon;
 use crate::cli::base::error::{self, CliError};
@@ -38,7 +38,11 @@ use crate::cli::base::flags::Flags;
 use crate::cli::base::reconnect::check_members;
 use crate::cli::base::terminal_style::{TerminalStyle, print};
 
-pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<(), CliError> {
+pub fn folder(
+    flags: &Flags,
+    command: &FolderCommand,
+    style: TerminalStyle,
+) -> Result<(), CliError> {
     let client = || daemon::find(flags).map(Client::to);
     // These commands ask each member only once.
     let asking = |path: Option<&Path>, which: fn(&Folder) -> bool| {
@@ -52,79 +56,81 @@ pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<
     let is_partial = |folder: &Folder| {
         folder.on_demand || !folder.freed.is_empty() || !folder.excluded.is_empty()
     };
-    match verb {
-        FolderVerb::List { name, show } => list::folders(&client()?, name.as_deref(), *show, style),
-        FolderVerb::Ls(args) => {
+    match command {
+        FolderCommand::List { name, show } => {
+            list::folders(&client()?, name.as_deref(), *show, style)
+        }
+        FolderCommand::Ls(args) => {
             browsing::ls(&asking(args.path.as_ref().map(Path::new), is_partial)?, args, style)
         }
-        FolderVerb::Cat { path, version, at } => {
+        FolderCommand::Cat { path, version, at } => {
             browsing::cat(&asking(Some(path), is_partial)?, path, *version, at.as_deref())
         }
-        FolderVerb::Find { text, path, json } => {
+        FolderCommand::Find { text, path, json } => {
             history::find(&asking(path.as_deref(), |_| true)?, text, path.as_deref(), *json)
         }
-        FolderVerb::Add { dir, mode } => membership::add(&client()?, dir, *mode),
-        FolderVerb::Join { ticket, dir, merge, plain, mode } => {
+        FolderCommand::Add { dir, mode } => membership::add(&client()?, dir, *mode),
+        FolderCommand::Join { ticket, dir, merge, plain, mode } => {
             membership::join(&client()?, ticket, dir, *mode, *merge, *plain)
         }
-        FolderVerb::Ticket { folder, read_only } => {
+        FolderCommand::Ticket { folder, read_only } => {
             membership::ticket(&client()?, folder, *read_only)
         }
-        FolderVerb::Share { args, encrypted: true, .. } => {
+        FolderCommand::Share { args, encrypted: true, .. } => {
             sharing::share(&client()?, args, FolderAccess::Encrypted, false)
         }
-        FolderVerb::Share { args, read_only, plain, .. } => {
+        FolderCommand::Share { args, read_only, plain, .. } => {
             sharing::share(&client()?, args, FolderAccess::of(!read_only), *plain)
         }
-        FolderVerb::Unshare(args) => sharing::unshare(&client()?, args),
-        FolderVerb::Members(one) => sharing::members(&client()?, one, style),
-        FolderVerb::Accept(args) => sharing::accept(&client()?, args),
-        FolderVerb::Decline { offer, json } => sharing::decline(&client()?, offer, *json),
-        FolderVerb::Leave { folder, dry_run } => membership::leave(&client()?, folder, *dry_run),
-        FolderVerb::Versions { path, json } => {
+        FolderCommand::Unshare(args) => sharing::unshare(&client()?, args),
+        FolderCommand::Members(one) => sharing::members(&client()?, one, style),
+        FolderCommand::Accept(args) => sharing::accept(&client()?, args),
+        FolderCommand::Decline { offer, json } => sharing::decline(&client()?, offer, *json),
+        FolderCommand::Leave { folder, dry_run } => membership::leave(&client()?, folder, *dry_run),
+        FolderCommand::Versions { path, json } => {
             history::versions(&asking(Some(path), |_| true)?, path, *json, style)
         }
-        FolderVerb::Restore(args) => {
+        FolderCommand::Restore(args) => {
             history::restore(&asking(args.path.as_deref(), |_| true)?, args)
         }
-        FolderVerb::Log { folder, limit, json } => {
+        FolderCommand::Log { folder, limit, json } => {
             history::log(&client()?, folder.as_deref(), *limit, *json, style)
         }
-        FolderVerb::Conflicts { folder, json } => {
+        FolderCommand::Conflicts { folder, json } => {
             conflicts::conflicts(&client()?, folder.as_deref(), *json, style)
         }
-        FolderVerb::Resolve(args) => conflicts::resolve(&client()?, args),
-        FolderVerb::Wait(args) => wait::wait(&client()?, args),
-        FolderVerb::Pause(one) => control::pause(&client()?, one),
-        FolderVerb::Resume(one) => control::resume(&client()?, one),
-        FolderVerb::Rescan { one, verify } => control::rescan(&client()?, one, *verify),
-        FolderVerb::Confirm(one) => control::confirm(&client()?, one),
-        FolderVerb::Revert { one, dry_run, yes } => {
+        FolderCommand::Resolve(args) => conflicts::resolve(&client()?, args),
+        FolderCommand::Wait(args) => wait::wait(&client()?, args),
+        FolderCommand::Pause(one) => control::pause(&client()?, one),
+        FolderCommand::Resume(one) => control::resume(&client()?, one),
+        FolderCommand::Rescan { one, verify } => control::rescan(&client()?, one, *verify),
+        FolderCommand::Confirm(one) => control::confirm(&client()?, one),
+        FolderCommand::Revert { one, dry_run, yes } => {
             control::revert(&client()?, one, *dry_run, *yes)
         }
-        FolderVerb::Dismiss(one) => control::dismiss(&client()?, one),
-        FolderVerb::Move { one, dir } => control::relocate(&client()?, one, dir),
-        FolderVerb::Exclude { paths, free } => selection::exclude(&client()?, paths, *free),
-        FolderVerb::Free(paths) => {
+        FolderCommand::Dismiss(one) => control::dismiss(&client()?, one),
+        FolderCommand::Move { one, dir } => control::relocate(&client()?, one, dir),
+        FolderCommand::Exclude { paths, free } => selection::exclude(&client()?, paths, *free),
+        FolderCommand::Free(paths) => {
             let only = paths.paths.first().filter(|_| paths.paths.len() == 1);
             selection::free(&asking(only.map(Path::new), |_| true)?, paths)
         }
-        FolderVerb::Why(paths) => why::why(&client()?, paths),
-        FolderVerb::Include(paths) => selection::include(&client()?, paths),
-        FolderVerb::Purge { folder, since: Some(since), yes, json } => {
+        FolderCommand::Why(paths) => why::why(&client()?, paths),
+        FolderCommand::Include(paths) => selection::include(&client()?, paths),
+        FolderCommand::Purge { folder, since: Some(since), yes, json } => {
             replicas::purge(&client()?, folder, since, *yes, *json)
         }
-        FolderVerb::Purge { folder, since: None, yes, json } => {
+        FolderCommand::Purge { folder, since: None, yes, json } => {
             control::purge(&client()?, folder, *yes, *json)
         }
-        FolderVerb::Verify(args) => replicas::verify(&client()?, args),
-        FolderVerb::Rekey { replicas, new_code } => {
+        FolderCommand::Verify(args) => replicas::verify(&client()?, args),
+        FolderCommand::Rekey { replicas, new_code } => {
             let action = if *new_code { ReplicaAction::NewCode } else { ReplicaAction::Rekey };
             replicas::control(&client()?, replicas, action)
         }
-        FolderVerb::Rejoin(args) => recover::rejoin::rejoin(flags, args),
-        FolderVerb::Recover(args) => recover::recover(flags, args),
-        FolderVerb::Set { one, options } => control::set(&client()?, one, *options),
+        FolderCommand::Rejoin(args) => recover::rejoin::rejoin(flags, args),
+        FolderCommand::Recover(args) => recover::recover(flags, args),
+        FolderCommand::Set { one, options } => control::set(&client()?, one, *options),
     }
 }
 

@@ -47,7 +47,7 @@ Examples:
 pub struct MembersArgs {
     /// The command; without one, list the devices
     #[command(subcommand)]
-    pub verb: Option<MembersVerb>,
+    pub command: Option<MembersCommand>,
     /// Also list removed devices
     #[arg(long)]
     pub all: bool,
@@ -58,7 +58,7 @@ pub struct MembersArgs {
 
 /// Changes of the member list.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
-pub enum MembersVerb {
+pub enum MembersCommand {
     /// Create a member list of all known devices, with this device as its admin
     Enable,
     /// Enforce a list that an admin has created

@@ -22,7 +22,7 @@ use crate::cli::base::qr_code::picture;
 use crate::cli::base::terminal_style::{TerminalStyle, print, print_aside};
 use crate::cli::base::{daemon, prompt};
 use crate::cli::folders::last_copies::before_removal;
-use crate::cli::settings::args::ConfigVerb;
+use crate::cli::settings::args::ConfigCommand;
 use crate::cli::settings::config;
 
 /// Timeout of the request; longer than the daemon waits for the router.
@@ -83,7 +83,7 @@ fn offer_global_discovery(
     if !is_open || !invitation.reachable || prompt::ask_unless_unattended(OFFER)? != Some(true) {
         return Ok(());
     }
-    let verb = ConfigVerb::Set { key: "global_discovery".into(), value: "true".into() };
+    let verb = ConfigCommand::Set { key: "global_discovery".into(), value: "true".into() };
     config::config(flags, &verb)?;
     invitation.line = MemberInvitation { global_discovery: true, ..line }.to_string();
     invitation.global_discovery = true;

@@ -18,7 +18,7 @@ use kith_text::escape;
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::typed::joined;
 
-use self::args::{AdminArgs, MembersArgs, MembersVerb, RenameArgs};
+use self::args::{AdminArgs, MembersArgs, MembersCommand, RenameArgs};
 use crate::cli::base::client::Client;
 use crate::cli::base::error::CliError;
 use crate::cli::base::flags::Flags;
@@ -33,12 +33,12 @@ pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Resul
             let recovery_code = with_code.then(prompt::recovery_code).transpose()?;
             client.reply(&op(&AskAdmin { who: who.cloned(), recovery_code }))
         };
-    let answer = match &args.verb {
+    let answer = match &args.command {
         None => client.reply(&op::list_members())?,
-        Some(MembersVerb::Enable) => client.reply(&op::enable_members())?,
-        Some(MembersVerb::Accept { list, force }) => client
+        Some(MembersCommand::Enable) => client.reply(&op::enable_members())?,
+        Some(MembersCommand::Accept { list, force }) => client
             .reply(&op::accept_members(&AskAcceptList { list: list.clone(), force: *force }))?,
-        Some(MembersVerb::Add { id, name }) => {
+        Some(MembersCommand::Add { id, name }) => {
             let id = joined(id).parse::<HexId>().map_err(|error| {
                 CliError::usage(
                     "cannot add the device",
@@ -50,17 +50,17 @@ pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Resul
             })?;
             client.reply(&op::add_member(&AskAddMember { id, name: name.clone() }))?
         }
-        Some(MembersVerb::Promote(AdminArgs { who, recovery_code })) => {
+        Some(MembersCommand::Promote(AdminArgs { who, recovery_code })) => {
             set_admin(op::promote_member, Some(who), *recovery_code)?
         }
-        Some(MembersVerb::Demote(AdminArgs { who, recovery_code })) => {
+        Some(MembersCommand::Demote(AdminArgs { who, recovery_code })) => {
             set_admin(op::demote_member, Some(who), *recovery_code)?
         }
-        Some(MembersVerb::Recover) => set_admin(op::promote_member, None, true)?,
-        Some(MembersVerb::RecoveryCode { delete_key }) => {
+        Some(MembersCommand::Recover) => set_admin(op::promote_member, None, true)?,
+        Some(MembersCommand::RecoveryCode { delete_key }) => {
             return recovery_code(&client, *delete_key, args.json);
         }
-        Some(MembersVerb::Reset { yes }) => {
+        Some(MembersCommand::Reset { yes }) => {
             let plan = "This starts a new member list with a new recovery code, and this device as its only admin.\n\
                         Every other device must then accept it with one command. Folders are kept.\n";
             prompt::confirm(*yes, plan, "Reset the member list?")?;
@@ -71,8 +71,8 @@ pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Resul
         return print(&answer.pretty()?);
     }
     let members = answer.body()?;
-    let advice = match args.verb {
-        Some(MembersVerb::Enable | MembersVerb::Reset { .. }) => format!(
+    let advice = match args.command {
+        Some(MembersCommand::Enable | MembersCommand::Reset { .. }) => format!(
             "Next, store the network recovery code away from this device: {KITH} members recovery-code\n"
         ),
         _ => String::new(),

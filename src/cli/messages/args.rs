@@ -83,10 +83,10 @@ pub struct PullArgs {
 /// `letters`
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 #[command(args_conflicts_with_subcommands = true, after_help = LETTERS)]
-pub struct LettersArgs {
+pub struct MessagesArgs {
     /// One letter or conversation.
     #[command(subcommand)]
-    pub one: Option<OneLetter>,
+    pub one: Option<OneMessage>,
     /// Only messages to and from WHO
     #[arg(long, value_name = "WHO")]
     pub with: Option<String>,
@@ -100,7 +100,7 @@ pub struct LettersArgs {
 
 /// What can be asked of one letter or conversation.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
-pub enum OneLetter {
+pub enum OneMessage {
     /// Show a sent message's status, route and next step
     Show {
         /// Message id (at least 8 digits)

@@ -11,7 +11,7 @@ use kith_pieces::ticket::Ticket;
 use kith_store::unix_ms;
 use kith_text::program::KITH;
 
-use super::args::{DeleteArgs, LettersArgs, OneLetter, ReadArgs};
+use super::args::{DeleteArgs, MessagesArgs, OneMessage, ReadArgs};
 use super::{acknowledge, table};
 use crate::cli::base::client::Client;
 use crate::cli::base::daemon;
@@ -77,8 +77,8 @@ pub fn delete(flags: &Flags, args: &DeleteArgs) -> Result<(), CliError> {
 }
 
 /// Lists the sent messages, or shows one.
-pub fn list(client: &Client, args: &LettersArgs, style: TerminalStyle) -> Result<(), CliError> {
-    if let Some(OneLetter::Show { id, show }) = &args.one {
+pub fn list(client: &Client, args: &MessagesArgs, style: TerminalStyle) -> Result<(), CliError> {
+    if let Some(OneMessage::Show { id, show }) = &args.one {
         return live(client, &op::letter(id), *show, style, |letter: Letter, now, style| {
             let graph = client.call(&op::graph())?;
             Ok(table::letter(&letter, &graph, now, style))

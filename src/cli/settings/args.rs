@@ -17,7 +17,7 @@ Example:
 
 /// Subcommands of `config`.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
-pub enum ConfigVerb {
+pub enum ConfigCommand {
     /// Print the value of a setting
     Get {
         /// The setting, or an unambiguous end of its key such as listen.port

@@ -8,7 +8,7 @@ use kith_text::program::KITH;
 use kith_text::{escape, escape_to};
 use toml::Value;
 
-use super::args::ConfigVerb;
+use super::args::ConfigCommand;
 use super::listening;
 use crate::cli::base::config_file::{self, Draft};
 use crate::cli::base::daemon;
@@ -21,12 +21,12 @@ use crate::cli::base::terminal_style::print;
 /// Maximum width of a value or a path, in columns.
 const COLUMNS_MAX: usize = 1 << 20;
 
-pub fn config(flags: &Flags, verb: &ConfigVerb) -> Result<(), CliError> {
+pub fn config(flags: &Flags, command: &ConfigCommand) -> Result<(), CliError> {
     let node = OwnNode::existing(flags)?;
-    match verb {
-        ConfigVerb::Get { key } => get(&node, key),
-        ConfigVerb::Set { key, value } => set(&node, key, value),
-        ConfigVerb::Unset { key } => unset(&node, key),
+    match command {
+        ConfigCommand::Get { key } => get(&node, key),
+        ConfigCommand::Set { key, value } => set(&node, key, value),
+        ConfigCommand::Unset { key } => unset(&node, key),
     }
 }
 

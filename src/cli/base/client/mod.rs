@@ -9,9 +9,9 @@ use std::net::TcpStream;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
+use kith_api::WAIT_MS_MAX;
 use kith_api::failure::{ErrorBody, Problem};
 use kith_api::operation::{Operation, Request, encoded};
-use kith_api::pieces::WAIT_MS_MAX;
 use kith_api::{REQUEST_TIMEOUT, op};
 use kith_store::lock_holder::lock_holder;
 use serde::de::DeserializeOwned;

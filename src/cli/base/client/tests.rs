@@ -1,4 +1,4 @@
-//! Tests of all verbs against the real API with fake actors.
+//! Tests of all commands against the real API with fake actors.
 
 use std::sync::atomic::AtomicUsize;
 
@@ -13,11 +13,11 @@ use kith_pieces::rows::TransferPhase;
 use serde_json::Value;
 
 use super::*;
-use crate::cli::args::Verb;
+use crate::cli::args::Command;
 use crate::cli::base::flags::{self, ShowLive};
 use crate::cli::base::terminal_style::print;
 use crate::cli::files::args::{Follow, Progress};
-use crate::cli::messages::args::{LettersArgs, OneLetter, PullArgs, PushArgs};
+use crate::cli::messages::args::{MessagesArgs, OneMessage, PullArgs, PushArgs};
 use crate::cli::{devices, files, health, messages};
 
 /// Starts an API on its own thread, which runs until the test process ends.
@@ -25,9 +25,9 @@ fn api(fake: Fake) -> Client {
     Client::to(daemon(&fake).0)
 }
 
-fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
+fn run(client: &Client, command: &Command) -> Result<(), CliError> {
     let flags = flags::Flags::default();
-    crate::cli::perform(&flags, verb, crate::daemon::effective, &|| Ok(client.clone()))
+    crate::cli::perform(&flags, command, crate::daemon::effective, &|| Ok(client.clone()))
 }
 
 /// Starts an API like [`api`], and also returns the [`Drain`] that stops it.
@@ -106,30 +106,30 @@ fn verbs_that_change_reach_the_daemon() {
     let fake = Fake::default();
     let client = api(fake.clone());
     let who = || "bob".to_owned();
-    for (verb, asked) in [
-        (Verb::Connect { addr: "127.0.0.1:1".into() }, "connect 127.0.0.1:1"),
-        (Verb::Disconnect { who: who() }, "Disconnect(22222222)"),
-        (Verb::Pin { who: who() }, "Pin(22222222)"),
-        (Verb::Unpin { who: who() }, "Unpin(22222222)"),
-        (Verb::Ban { who: who() }, "Ban(22222222)"),
-        (Verb::Unban { who: who() }, "Unban(22222222)"),
+    for (command, asked) in [
+        (Command::Connect { addr: "127.0.0.1:1".into() }, "connect 127.0.0.1:1"),
+        (Command::Disconnect { who: who() }, "Disconnect(22222222)"),
+        (Command::Pin { who: who() }, "Pin(22222222)"),
+        (Command::Unpin { who: who() }, "Unpin(22222222)"),
+        (Command::Ban { who: who() }, "Ban(22222222)"),
+        (Command::Unban { who: who() }, "Unban(22222222)"),
         (
-            Verb::Shout {
+            Command::Shout {
                 only: Default::default(),
                 topic: None,
                 text: vec!["a".into(), "b".into()],
             },
             "shout 3",
         ),
-        (Verb::Transfers { stop: Some(2), show: ShowLive::default() }, "stop 2"),
-        (Verb::Forget { file: "disc.iso".into() }, "forget aaaaaaaa"),
-        (Verb::Reload, "reload"),
+        (Command::Transfers { stop: Some(2), show: ShowLive::default() }, "stop 2"),
+        (Command::Forget { file: "disc.iso".into() }, "forget aaaaaaaa"),
+        (Command::Reload, "reload"),
     ] {
-        run(&client, &verb).unwrap_or_else(|t| panic!("{verb:?} {t:?}"));
+        run(&client, &command).unwrap_or_else(|t| panic!("{command:?} {t:?}"));
         assert_eq!(fake.asked.lock().unwrap().last().unwrap(), asked);
     }
     *fake.refuse.lock().unwrap() = true;
-    let refused = run(&client, &Verb::Pin { who: who() }).unwrap_err();
+    let refused = run(&client, &Command::Pin { who: who() }).unwrap_err();
     assert_eq!(refused.report(), Exit::Failed);
 }
 
@@ -139,47 +139,47 @@ fn verbs_that_show_find_their_answer() {
     let show = ShowLive::default();
     let once = ShowLive { json: true, watch: false };
     let who = || "carol".to_owned();
-    for verb in [
-        Verb::Status(health::args::StatusArgs { who: None, check: false, show }),
-        Verb::Peers { show, only: Default::default() },
-        Verb::Graph { only: Default::default(), format: None, show },
-        Verb::Graph {
+    for command in [
+        Command::Status(health::args::StatusArgs { who: None, check: false, show }),
+        Command::Peers { show, only: Default::default() },
+        Command::Graph { only: Default::default(), format: None, show },
+        Command::Graph {
             only: Default::default(),
             format: Some(devices::args::GraphFormat::D2),
             show,
         },
-        Verb::Path { who: who(), show },
-        Verb::Path { who: who(), show: once },
-        Verb::Why { who: who(), show },
-        Verb::Ping { who: who(), json: false, watch: false },
-        Verb::Ping { who: who(), json: true, watch: false },
-        Verb::Transfers { stop: None, show },
-        Verb::Pieces { show },
-        Verb::Pieces { show: once },
-        Verb::Config { verb: None, json: false, origin: true, running: true },
-        Verb::Letters(LettersArgs::default()),
-        Verb::Letters(LettersArgs {
+        Command::Path { who: who(), show },
+        Command::Path { who: who(), show: once },
+        Command::Why { who: who(), show },
+        Command::Ping { who: who(), json: false, watch: false },
+        Command::Ping { who: who(), json: true, watch: false },
+        Command::Transfers { stop: None, show },
+        Command::Pieces { show },
+        Command::Pieces { show: once },
+        Command::Config { command: None, json: false, origin: true, running: true },
+        Command::Letters(MessagesArgs::default()),
+        Command::Letters(MessagesArgs {
             with: Some("bob".into()),
             limit: Some(2),
             ..Default::default()
         }),
-        Verb::Letters(one_letter("22222222", false)),
-        Verb::Letters(one_letter("22222222", true)),
-        Verb::Relays { show },
+        Command::Letters(one_letter("22222222", false)),
+        Command::Letters(one_letter("22222222", true)),
+        Command::Relays { show },
     ] {
-        assert_eq!(run(&client, &verb), Ok(()), "{verb:?}");
+        assert_eq!(run(&client, &command), Ok(()), "{command:?}");
     }
-    let odd = Verb::Why { who: "no one/[::1]:1".into(), show: once };
+    let odd = Command::Why { who: "no one/[::1]:1".into(), show: once };
     let nobody = run(&client, &odd).unwrap_err();
     assert_eq!(nobody.report(), Exit::Failed);
-    let gone = Verb::Letters(one_letter("99999999", false));
+    let gone = Command::Letters(one_letter("99999999", false));
     let gone = run(&client, &gone).unwrap_err();
     assert_eq!(gone.report(), Exit::Failed);
 }
 
-fn one_letter(id: &str, json: bool) -> LettersArgs {
-    let one = Some(OneLetter::Show { id: id.into(), show: ShowLive { json, watch: false } });
-    LettersArgs { one, ..LettersArgs::default() }
+fn one_letter(id: &str, json: bool) -> MessagesArgs {
+    let one = Some(OneMessage::Show { id: id.into(), show: ShowLive { json, watch: false } });
+    MessagesArgs { one, ..MessagesArgs::default() }
 }
 
 fn to_bob() -> PushArgs {

@@ -14,7 +14,7 @@ use crate::cli::base::{flags, timeout};
 
 /// What to do with a folder.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
-pub enum FolderVerb {
+pub enum FolderCommand {
     /// List synced folders and offers
     #[command(visible_alias = "status")]
     List {
