@@ -6,9 +6,7 @@ use std::path::PathBuf;
 use kith_api::folders::Folder;
 use kith_api::shapes::{NodeState, Peer, Peers, Status};
 use kith_mesh::proxy::Proxy;
-pub use kith_os::inspect::{
-    Conditions, Firewall, Inbound, ListeningSocket, SocketOwner, Startup, SystemdUnit,
-};
+use kith_os::inspect::{Conditions, Firewall, ListeningSocket, SocketOwner};
 use kith_settings::{Advertised, Switch};
 
 use crate::cli::base::error::Exit;

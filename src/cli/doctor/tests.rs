@@ -1,5 +1,8 @@
 //! Tests with the facts of a healthy node, changed to show one problem at a time.
 
+use kith_os::inspect::{
+    Conditions, Firewall, Inbound, ListeningSocket, SocketOwner, Startup, SystemdUnit,
+};
 use serde_json::{from_value, json};
 
 use super::facts::*;

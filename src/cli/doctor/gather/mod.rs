@@ -219,7 +219,7 @@ fn state_dir(flags: &Flags, asked: &DaemonAnswer) -> Option<PathBuf> {
 /// state directory.
 fn with_pid(
     asked: DaemonAnswer,
-    listeners: Option<&[super::facts::ListeningSocket]>,
+    listeners: Option<&[kith_os::inspect::ListeningSocket]>,
     held_by: Option<u32>,
 ) -> DaemonAnswer {
     let DaemonAnswer::Answers(mut answers) = asked else { return asked };
