@@ -184,7 +184,6 @@ pub(super) fn show_hashing(
 pub(super) fn show_shared(done: &Transfer, shown: &mut ProgressDisplay) {
     shown.tell(done);
     show_notes(done, shown);
-    shown.note(&summary(done, false));
 }
 
 /// `node get TICKET`

@@ -11,8 +11,9 @@ fn a_preview_of_leaving_has_its_consequences_and_changes_nothing() {
     let [desk, _lap] = on_demand(["desk", "lap"], &[("thesis", b"one")]);
     desk.until("the laptop is a member", |status| !list(&status["members"]).is_empty());
     desk.until("it is only here", |status| status["safety"]["only_here"] == 1);
+    desk.write("written just now", "two");
     let preview = desk.try_folder(&["leave", "notes", "--dry-run"]);
-    assert!(preview.stderr.contains("the last copy of 1 file, such as thesis"), "{preview:?}");
+    assert!(preview.stderr.contains("the last copy of 2 files, such as thesis"), "{preview:?}");
     assert_eq!(desk.try_folder(&["leave", "notes"]).stderr, preview.stderr);
     assert!(list(&desk.node().json("folders")["folders"]).is_empty());
 }

@@ -1,6 +1,7 @@
 //! Routes to add, join and leave synced folders.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use actix_web::web;
 use kith_actors::messages::{AddFolder, LeaveFolder, Refused};
@@ -9,9 +10,11 @@ use kith_mesh::invitation::is_invitation;
 use kith_pieces::ticket::Ticket;
 use kith_text::program::{KITH, PROGRAM};
 use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
 
 use super::consequences::of_leaving;
 use super::control::AskAboutFolder;
+use super::discarding::scanned;
 use super::list::{current, shown};
 use super::lookup::{find, find_by};
 use crate::base::answers::{Answer, answer, on_disk};
@@ -19,6 +22,9 @@ use crate::base::context::ApiContext;
 use crate::base::failure::Failure;
 use crate::base::local_path::{absolute, expand_home};
 use crate::base::operation::operations;
+
+/// How long the preview of leaving waits for a scan of the folder.
+const PREVIEW_SCAN_TIMEOUT: Duration = Duration::from_secs(5);
 
 operations! {
     /// Adds a synced folder, or joins a folder of other nodes
@@ -196,9 +202,19 @@ async fn leave_folder(
 ) -> Answer<LeftFolder> {
     let AskLeaveFolder { folder, dry_run } = body.into_inner();
     let what = format!("cannot leave {folder}");
+    // A file that was just written may be a last copy. Leaving itself never waits for the disk.
+    let is_late = dry_run
+        && timeout(PREVIEW_SCAN_TIMEOUT, scanned(&context, &folder))
+            .await
+            .ok()
+            .transpose()?
+            .is_none();
     let (all, folder) = (current(&context).await?, expand_home(&folder)?);
     let found = find(&all, &folder);
-    let consequences = found.as_ref().map(|found| of_leaving(found)).unwrap_or_default();
+    let mut consequences = found.as_ref().map(|found| of_leaving(found)).unwrap_or_default();
+    if is_late {
+        consequences.push("a scan is still running, so the latest changes are not counted".into());
+    }
     let path = if dry_run {
         found.map_err(|error| error.failure(what))?.path.clone()
     } else {

@@ -28,10 +28,10 @@ pub fn shout(
     let ask =
         AskShout { text: words.join(" "), topic: topic.map(Into::into), tags: only.tags.clone() };
     let told = client.call(&op::shout(&ask))?;
-    let outlook = if told.confirmed {
-        "to be relayed to all devices"
-    } else {
-        "but no device has confirmed it, so it may be lost"
+    let outlook = match (told.confirmed, only.tags.is_empty()) {
+        (true, true) => "to be relayed to all devices",
+        (true, false) => "to be relayed to any online devices that have these tags",
+        (false, _) => "but no device has confirmed it, so it may be lost",
     };
     print(&format!("sent on {}, {outlook}\n", quantity(told.links as u64, "connection")))
 }
