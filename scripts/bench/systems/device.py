@@ -21,7 +21,7 @@ def extract(pattern: str, output: str) -> str:
     raise Failure(f"no {pattern} in: {output}")
 
 
-def route(name: str, **query: object) -> str:
+def route(name: str, /, **query: object) -> str:
     given = {key: value for key, value in query.items() if value is not None}
     return f"/api/v1/{name}?{urlencode(given)}".rstrip("?")
 

@@ -12,6 +12,8 @@ from .device import Device, extract, route
 # The longest wait and the largest page that the API allows.
 WAIT_MS = 4000
 PAGE = 1000
+# The size of the parts in which the web UI uploads a file.
+PART_BYTES = MIB
 
 
 class Routes:
@@ -73,22 +75,18 @@ class Routes:
     # Files
 
     def send(self, paths: list[Path], to: str) -> None:
-        for path in paths:
-            self.send_ticket(self.post("share", path=str(path), to=to), to)
+        self.post("send", paths=[str(path) for path in paths], to=to)
 
     def upload(self, file: Path, to: str) -> None:
         """Sends a file that the user has dropped on the web UI. No command does this."""
-        size = file.stat().st_size
-        begun = self.post("uploads", name=file.name, bytes=size)
-        name, part_bytes = f"uploads/{begun['upload']}", begun["part_bytes_max"]
         with open(file, "rb") as opened:
-            for offset in range(0, size, part_bytes):
-                self.device.api.call("PUT", route(name, at=offset), opened.read(part_bytes))
-        self.send_ticket(self.device.api.call("POST", route(f"{name}/share", to=to), {}), to)
-
-    def send_ticket(self, begun: dict[str, Any], to: str) -> None:
-        shared = self.finish(begun)
-        self.post("letters", to=to, text=f"{shared['name']} ({shared['bytes'] / MIB:.1f} MiB)\n{shared['ticket']}")
+            # An empty part ends the file.
+            part = None
+            while part != b"":
+                name = route("spool", number=1, name=file.name, at=opened.tell())
+                part = opened.read(PART_BYTES)
+                spooled = self.device.api.call("PUT", name, part)
+        self.send([Path(spooled["path"])], to)
 
     def receive(self, out: Path) -> None:
         for file in self.device.get("deliveries")["incoming"]:
