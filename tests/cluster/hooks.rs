@@ -153,6 +153,8 @@ fn messages_and_files_are_reported_once_and_stay_unread() {
     wait_until("content that is here already", || recorded(&alice).len() == 3);
     let again = recorded(&alice).remove(2);
     assert_eq!(again["summary"], "received again.jpg (6 B)");
+    let queue = alice.state.join("hook-queue");
+    wait_until("the end of its hook", || fs::read_dir(&queue).unwrap().next().is_none());
 
     let alice = start_at(node("alice").joins(bob.addr), alice.kill());
     alice.tell(&["hooks", "test"]);

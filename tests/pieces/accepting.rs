@@ -133,25 +133,25 @@ fn a_stop_while_files_are_being_placed_leaves_none_without_its_hook() {
 
 #[test]
 #[ignore = "full: slow"]
-fn the_files_that_wait_for_a_hook_get_one_run_each_after_two_crashes() {
+fn the_files_that_wait_for_a_hook_and_its_interrupted_run_outlast_two_crashes() {
     let pair = Pair::new(node("alice"));
     let busy = pair.bob.home.path().join("busy");
     fs::write(&busy, "").unwrap();
     pair.send(TWELVE.map(|name| (name, 3000)));
     pair.wait_for_receipts();
     let queue = pair.bob.state.join("hook-queue");
-    wait_until("the first run", || pair.moved().len() == 1 && names(&queue).len() == 11);
+    wait_until("the first run", || pair.moved().len() == 1 && names(&queue).len() == 12);
     // This answer comes once the deliveries are saved.
     pair.bob.tell(&["forget", &share(&pair.bob, &file(&pair.bob, "other", 5).0)]);
     let pair = pair.restarted();
-    wait_until("the second run", || pair.moved().len() == 2);
+    wait_until("its repetition", || pair.bob.json("hooks")["hooks"][0]["queued"] == 11);
     let home = pair.bob.kill();
     fs::remove_file(busy).unwrap();
     let pair = Pair { bob: recipient(&pair.alice).at(home).start(), ..pair };
     pair.settle("x");
     assert_eq!(pair.arrived(), [&TWELVE[..], &["x"]].concat());
     assert_eq!(pair.moved().iter().filter(|name| name.contains(".named.")).count(), 13);
-    wait_until("11 runs", || pair.bob.json("hooks")["hooks"][0]["runs"] == 11);
+    wait_until("13 runs", || pair.bob.json("hooks")["hooks"][0]["runs"] == 13);
 }
 
 #[test]

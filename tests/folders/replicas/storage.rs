@@ -208,7 +208,12 @@ fn every_confirmed_file_survives_crashes_during_uploads_and_compactions() {
             desk.crash()
         }
 
-        let mut found = recover(&desk, &source, &[]);
+        // The replica may have stored a state in the middle of the upload, and then says so.
+        let done = try_recover(&desk, &source, &[]);
+        if done.code != Some(0) {
+            assert_refused(done, "an upload had not finished");
+        }
+        let mut found = take_recovered(&desk);
         assert!(versions.contains(&found.remove("busy")), "round {round}");
         found.retain(|path, _| confirmed.contains_key(path));
         assert_eq!(found, confirmed, "round {round}");
