@@ -1,5 +1,6 @@
 //! Common code of the databases in the state directory: opening, setting aside unreadable files, writing.
 
+mod group;
 mod overlay;
 
 use std::collections::BTreeMap;
@@ -19,6 +20,7 @@ use redb::{
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+pub(super) use self::group::GroupCommit;
 use self::overlay::Overlay;
 use super::state_dir::StateError;
 use super::sync::DatabaseFile;
@@ -410,7 +412,10 @@ pub(super) struct RowChange {
 }
 
 /// Writes all changes in one transaction that is on disk when this returns.
-pub(super) fn commit(database: &Database, changes: &[RowChange]) -> Result<(), redb::Error> {
+pub(super) fn commit<'a>(
+    database: &Database,
+    changes: impl IntoIterator<Item = &'a RowChange>,
+) -> Result<(), redb::Error> {
     let write = database.begin_write()?;
     for change in changes {
         let mut table = write.open_table(change.table)?;

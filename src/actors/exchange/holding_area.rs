@@ -108,8 +108,7 @@ impl Exchange {
             plan = area.plan(all, unix_ms(), |key| store.local_copy(&key.file, &key.peer), out);
         });
         self.holder.area = area;
-        let pause = PLAN_PAUSE_MAX.min(self.now().since(begun) * PLAN_PAUSE_FACTOR);
-        self.holder.next_plan = self.now() + pause;
+        self.pause_plans(begun);
         let Some(mut plan) = plan else { return };
         for file in Vec::from_iter(self.holder.fetches.keys().copied()) {
             if !plan.fetch.contains_key(&file) {
@@ -129,6 +128,12 @@ impl Exchange {
                 self.hold(ticket, target, ctx);
             }
         }
+    }
+
+    /// Delays the next plan in proportion to the work that has taken from `begun` until now.
+    fn pause_plans(&mut self, begun: Time) {
+        let now = self.now();
+        self.holder.next_plan = now + PLAN_PAUSE_MAX.min(now.since(begun) * PLAN_PAUSE_FACTOR);
     }
 
     fn hold(&mut self, ticket: Ticket, target: DownloadTarget, ctx: &mut Context<Self>) {
@@ -188,7 +193,8 @@ impl Exchange {
         if holder.is_tidying {
             return;
         }
-        holder.is_tidying = !holder.kept.is_subset(&keep)
+        let some_leave = !holder.kept.is_subset(&keep);
+        holder.is_tidying = some_leave
             || holder.kept.is_empty() != keep.is_empty()
             || unix_ms().abs_diff(holder.tidied_ms) >= TIDY_EVERY_MS;
         holder.kept.clone_from(&keep);
@@ -197,8 +203,13 @@ impl Exchange {
         }
         holder.tidied_ms = unix_ms();
         let call = move |store: &PieceStore| store.tidy_holding_area(&keep, &unwanted);
-        self.ports.files.sync.run(ctx, call, |exchange, answer, ctx| {
+        let begun = self.now();
+        self.ports.files.sync.run(ctx, call, move |exchange, answer, ctx| {
             exchange.holder.is_tidying = false;
+            if some_leave {
+                // More will follow, and each tidying lists the whole area while their copies wait.
+                exchange.pause_plans(begun);
+            }
             match answer {
                 Ok(files) => exchange.unlisted(files, ctx),
                 Err(error) => log::warn!("cannot tidy the holding area: {error}"),

@@ -20,7 +20,8 @@ use serde::{Deserialize, Serialize};
 use super::place::{FileIdentity, Place, Stamp};
 use crate::activity;
 use crate::database::{
-    CheckLevel, DatabaseSpec, DbError, RowChange, Table, Unreadable, commit, decode, encode, load,
+    CheckLevel, DatabaseSpec, DbError, GroupCommit, RowChange, Table, Unreadable, commit, decode,
+    encode, load,
 };
 
 /// Name of the database file in the state directory.
@@ -187,6 +188,7 @@ pub(super) struct Catalog {
     /// None if the list is only in memory.
     path: Option<PathBuf>,
     held: Mutex<Held>,
+    writes: GroupCommit<RowChange>,
 }
 
 #[derive(Debug)]
@@ -217,7 +219,7 @@ impl Catalog {
             None => (CATALOG.in_memory()?, BTreeMap::new(), None),
         };
         let held = Held { database: Some(Arc::new(database)), unwritable };
-        Ok((Catalog { path, held: Mutex::new(held) }, rows, aside))
+        Ok((Catalog { path, held: Mutex::new(held), writes: GroupCommit::new() }, rows, aside))
     }
 
     /// Closes the file properly, so that it opens fast the next time.
@@ -246,12 +248,12 @@ impl Catalog {
             RowChange { table: PARTS, key: encode(file), value: None },
             RowChange { table: STOPPED, key: encode(file), value: None },
         ]);
-        self.write(&changes)
+        self.write(changes)
     }
 
     /// Saves a new download in the list.
     pub fn put_unfinished(&self, file: &FileId, row: &Row, loaded: &Loaded) -> Result<(), DbError> {
-        self.write(&[
+        self.write([
             put(FILES, file, encode(row)),
             put_audience(file, &row.audience),
             put(MANIFESTS, file, loaded.bytes.clone()),
@@ -265,7 +267,7 @@ impl Catalog {
 
     /// Writes the identity of the `.part` of a download.
     pub fn put_part(&self, file: &FileId, identity: &FileIdentity) -> Result<(), DbError> {
-        self.write(&[put(PARTS, file, encode(identity))])
+        self.write([put(PARTS, file, encode(identity))])
     }
 
     /// The identity of the `.part` of a download. None if the daemon ended before the identity was written.
@@ -275,7 +277,7 @@ impl Catalog {
 
     /// Saves that a person has stopped a download.
     pub fn put_stopped(&self, file: &FileId) -> Result<(), DbError> {
-        self.write(&[put(STOPPED, file, Vec::new())])
+        self.write([put(STOPPED, file, Vec::new())])
     }
 
     /// Saves that a stopped download was requested again.
@@ -283,7 +285,7 @@ impl Catalog {
         if !self.stopped(file)? {
             return Ok(());
         }
-        self.write(&[RowChange { table: STOPPED, key: encode(file), value: None }])
+        self.write([RowChange { table: STOPPED, key: encode(file), value: None }])
     }
 
     /// Whether a person has stopped a download.
@@ -295,12 +297,12 @@ impl Catalog {
     /// ticket has other attributes.
     pub fn put_manifest(&self, file: &FileId, loaded: &Loaded) -> Result<(), DbError> {
         let attributes = put_attributes(file, &loaded.attributes);
-        self.write(&[put(MANIFESTS, file, loaded.bytes.clone()), attributes])
+        self.write([put(MANIFESTS, file, loaded.bytes.clone()), attributes])
     }
 
     /// Writes only the row of a file.
     pub fn put_row(&self, file: &FileId, row: &Row) -> Result<(), DbError> {
-        self.write(&[put(FILES, file, encode(row)), put_audience(file, &row.audience)])
+        self.write([put(FILES, file, encode(row)), put_audience(file, &row.audience)])
     }
 
     /// Saves which pieces of a download are safe on disk. Does nothing if the download was forgotten.
@@ -317,7 +319,7 @@ impl Catalog {
     }
 
     pub fn remove(&self, files: &[FileId]) -> Result<(), DbError> {
-        self.write(&removals(files))
+        self.write(removals(files))
     }
 
     /// The pieces of a download that are safe on disk according to the list. If this entry of the list is damaged, no
@@ -352,7 +354,7 @@ impl Catalog {
             key: [HOLD, &encode(key)].concat(),
             value: record.as_ref().and_then(|record| record.hold.as_ref()).map(encode),
         };
-        self.write(&Vec::from_iter(changes.iter().flat_map(|one| [change(one), hold(one)])))
+        self.write(changes.iter().flat_map(|one| [change(one), hold(one)]))
     }
 
     /// The records of all deliveries. A damaged record is skipped.
@@ -383,7 +385,7 @@ impl Catalog {
     }
 
     pub fn put_queue(&self, queue: Vec<u8>) -> Result<(), DbError> {
-        self.write(&[RowChange { table: MANIFESTS, key: QUEUE.to_vec(), value: Some(queue) }])
+        self.write([RowChange { table: MANIFESTS, key: QUEUE.to_vec(), value: Some(queue) }])
     }
 
     fn get(&self, table: Table, file: &FileId) -> Result<Option<Vec<u8>>, DbError> {
@@ -401,8 +403,10 @@ impl Catalog {
         })
     }
 
-    fn write(&self, changes: &[RowChange]) -> Result<(), DbError> {
-        self.guarded(true, |database| commit(database, changes))
+    fn write(&self, changes: impl IntoIterator<Item = RowChange>) -> Result<(), DbError> {
+        self.writes.write(Vec::from_iter(changes), |group| {
+            self.guarded(true, |database| commit(database, group.iter().copied()))
+        })
     }
 
     /// Runs an operation on the database. After an error, redb must be opened again; the next call does so.
