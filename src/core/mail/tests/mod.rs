@@ -4,6 +4,7 @@ mod keys;
 mod onion;
 mod seal;
 mod shards;
+mod x25519;
 
 use super::samples::*;
 
