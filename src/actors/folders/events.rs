@@ -13,6 +13,7 @@ use kith_folders::sharing::OfferRow;
 use kith_folders::stall::StallWatch;
 use kith_folders::status::StopReason;
 use kith_folders::{FolderId, FolderRow, is_conflict, winner_of};
+use kith_health::FolderCase;
 use kith_store::folders::Folder;
 use kith_text::tame;
 
@@ -90,7 +91,8 @@ impl Folders {
     pub(super) fn warn(&mut self, id: FolderId, problem: &FolderProblem, ctx: &mut Context<Self>) {
         let text = problem.to_string();
         log::warn!("{}: {}", self.name_of(id), tame(&text, PROBLEM_COLUMNS_MAX));
-        if let (FolderProblem::MassChange(_), Some(reason)) = (problem, problem.reason())
+        if let (FolderProblem::MassChange(_), Some(reason)) =
+            (problem, FolderCase::of(problem).reason)
             && let Some(folder) = self.folder_ref(id)
         {
             self.ports.hooks.emit(Event::folder_problem(&folder, reason, &text));
@@ -178,7 +180,9 @@ impl Folders {
                 hooks.emit(Event::folder_synced(&folder, changes.count, changes.paths));
             }
             let problems = row.problems(self.store.save_error());
-            let kinds = problems.iter().map(|problem| (discriminant(problem), problem.reason()));
+            let kinds = problems
+                .iter()
+                .map(|problem| (discriminant(problem), FolderCase::of(problem).reason));
             self.events.problems.insert(id, kinds.collect());
             for problem in tracker.new_problems(now, problems.iter().filter_map(lasting).collect())
             {
@@ -215,6 +219,8 @@ fn offer_key(row: &OfferRow) -> (FolderId, u64) {
 
 /// A problem that hooks are told of if it lasts.
 fn lasting(problem: &FolderProblem) -> Option<Problem> {
-    let reason = problem.reason().filter(|_| !matches!(problem, FolderProblem::MassChange(_)))?;
+    let reason = FolderCase::of(problem)
+        .reason
+        .filter(|_| !matches!(problem, FolderProblem::MassChange(_)))?;
     Some(Problem { reason, text: problem.to_string() })
 }

@@ -4,7 +4,8 @@ use kith_folders::git::{Class, GitFile};
 use kith_folders::winner_of;
 use kith_text::in_shell;
 
-use super::notices::{FolderNotice, NoticeKind};
+use super::NoticeKind;
+use super::notices::FolderNotice;
 
 /// The copies of the reference and of its log can have different names, and come from different
 /// devices. So this stores the ids of both, although one may then be listed twice.

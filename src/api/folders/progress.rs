@@ -8,7 +8,8 @@ use kith_store::folders::SKIPPED_MAX;
 use kith_text::program::KITH;
 use kith_text::{ITEMS_NAMED, first_few, quantity};
 
-use super::notices::{FolderNotice, NoticeKind, lag, unanswered};
+use super::NoticeKind;
+use super::notices::{FolderNotice, lag, unanswered};
 use super::shapes::{Folder, MemberProgress};
 use crate::base::shapes::HexId;
 

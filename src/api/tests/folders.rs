@@ -394,7 +394,7 @@ fn the_first_notices_are_the_problems_and_have_advice() {
         assert!(notice.text == problem.to_string() && notice.advice.is_some(), "{notice:?}");
     }
     assert_eq!(folder.notices[1].text, "500 changes cannot be applied here: a/new: no space");
-    assert_eq!(problems[1].reason(), Some("failing"));
+    assert_eq!(kith_health::FolderCase::of(&problems[1]).reason, Some("failing"));
 }
 
 #[test]

@@ -79,7 +79,8 @@ fn hooks_and_notices_agree_on_the_problems_of_a_folder() {
     };
     shown.row.history.fills_disk = true;
     let problems = shown.row.problems(shown.unsaved.clone());
-    let reasons: Vec<Value> = problems.iter().map(|problem| json!(problem.reason())).collect();
+    let reasons: Vec<Value> =
+        problems.iter().map(|problem| json!(kith_health::FolderCase::of(problem).reason)).collect();
     let folder = crate::folders::described(shown, &view());
     assert_eq!(reasons, folder.problems().map(|notice| json!(notice.kind)).collect::<Vec<_>>());
 }

@@ -1,4 +1,4 @@
-//! What counts as a problem of a folder, and how it is described. The API, the hooks and the log all use this.
+//! What counts as a problem of a folder, and how it is described. The table in `kith_health` has the rest.
 
 use std::fmt;
 
@@ -103,26 +103,20 @@ impl FolderRow {
 }
 
 impl FolderProblem {
-    /// Its `KITH_REASON` for hooks. None if nothing is wrong any more.
-    pub fn reason(&self) -> Option<&'static str> {
-        Some(match self {
-            FolderProblem::Unshared => "unshared",
-            FolderProblem::Stopped(_) => "stopped",
-            FolderProblem::Held(..) | FolderProblem::Damaged(_) => "held",
-            FolderProblem::Repaired(_) => return None,
-            FolderProblem::AfterRemoval(_) => "removed_device",
-            FolderProblem::MassChange(_) => "mass_change",
-            FolderProblem::HistoryFillsDisk(_) => "history_fills_disk",
-            FolderProblem::Unsaved(_) => "unsaved",
-            FolderProblem::LimitReached => "limit_reached",
-            FolderProblem::Failing(..) | FolderProblem::DiskFull(..) => "failing",
-            FolderProblem::Unreadable(..) => "unreadable",
-            FolderProblem::Stalled => "stalled",
-            FolderProblem::Orphans(_) => "read_only_copy",
-            FolderProblem::Uncopyable(_) => "uncopyable",
-            FolderProblem::Replica(_, trouble) if trouble.is_offer() => return None,
-            FolderProblem::Replica(..) => "replica",
-        })
+    /// How many files or changes it concerns; 0 if they are not counted.
+    pub fn count(&self) -> u64 {
+        match self {
+            FolderProblem::Orphans(count) => *count,
+            FolderProblem::Held(_, count)
+            | FolderProblem::Failing(count, _)
+            | FolderProblem::DiskFull(count, _)
+            | FolderProblem::Unreadable(count, _)
+            | FolderProblem::Replica(_, ReplicaTrouble::Unreadable(count, _)) => *count as u64,
+            FolderProblem::Damaged(paths)
+            | FolderProblem::Repaired(paths)
+            | FolderProblem::Uncopyable(paths) => paths.len() as u64,
+            _ => 0,
+        }
     }
 }
 

@@ -7,7 +7,8 @@ use kith_mesh::NodeId;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::kind::{Kind, Reach, Severity, Timing};
+use super::Kind;
+use super::kind::{Reach, Severity, Timing};
 
 /// The identity of a problem. Findings with the same key are told and muted together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

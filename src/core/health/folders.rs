@@ -4,13 +4,12 @@ use kith_base::text::{first_few, quantity};
 use kith_folders::FolderRow;
 use kith_folders::copies::Reason;
 use kith_folders::problem::FolderProblem;
-use kith_folders::replica::protocol::{Denial, ReplicaError};
 use kith_folders::replica::status::ReplicaTrouble;
-use kith_folders::status::{HoldReason, MemberStatus, Presence, StopReason};
+use kith_folders::status::{MemberStatus, Presence};
 use kith_mesh::NodeId;
 
 use super::observation::{Facts, Unchecked};
-use super::{Finding, Key, Kind, Source, millis, period};
+use super::{Finding, FolderCase, Key, Kind, Source, millis, period};
 
 const PLUG_IN: &str = "plug that disk in";
 
@@ -26,13 +25,7 @@ pub struct FolderFacts {
 impl FolderFacts {
     pub(super) fn findings(&self, facts: &Facts) -> Vec<Finding> {
         let me = facts.view.me;
-        let problems = self.problems.iter().map(|problem| Finding {
-            source: Source::Folder(self.row.folder, problem.clone()),
-            text: problem.to_string(),
-            remedy: advice(problem).unwrap_or_default(),
-            ..self.classify(problem, me)
-        });
-        let mut all = Vec::from_iter(problems);
+        let mut all = Vec::from_iter(self.problems.iter().map(|problem| self.finding(problem, me)));
         all.extend(self.only_here(facts));
         all.extend(self.overdue_backups(facts));
         all.extend(self.forgotten_pause(facts));
@@ -71,53 +64,34 @@ impl FolderFacts {
         Finding::about(kind, device, Some(self.row.folder))
     }
 
-    fn classify(&self, problem: &FolderProblem, me: NodeId) -> Finding {
-        let (kind, count) = match problem {
-            FolderProblem::Unshared => (Kind::Unshared, 0),
-            FolderProblem::Stopped(StopReason::RootMissing) => (Kind::FolderMissing, 0),
-            FolderProblem::Stopped(_) => (Kind::FolderStopped, 0),
-            FolderProblem::Orphans(count) => (Kind::ReadOnlyCopy, *count as usize),
-            FolderProblem::Stalled => (Kind::DiskStalled, 0),
-            FolderProblem::Held(_, count) => (Kind::Held, *count),
-            FolderProblem::Damaged(paths) | FolderProblem::Repaired(paths) => {
-                (Kind::Damaged, paths.len())
-            }
-            FolderProblem::AfterRemoval(_) => (Kind::RemovedDevice, 0),
-            FolderProblem::MassChange(_) => (Kind::MassChange, 0),
-            FolderProblem::HistoryFillsDisk(_) => (Kind::HistoryFillsDisk, 0),
-            FolderProblem::LimitReached => (Kind::PathLimit, 0),
-            FolderProblem::Failing(count, _) => (Kind::Failing, *count),
-            FolderProblem::DiskFull(count, _) => (Kind::DiskFull, *count),
-            FolderProblem::Unreadable(count, _) => (Kind::Unreadable, *count),
-            FolderProblem::Uncopyable(paths) => (Kind::Uncopyable, paths.len()),
+    fn finding(&self, problem: &FolderProblem, me: NodeId) -> Finding {
+        let FolderCase { kind, advice, .. } = FolderCase::of(problem);
+        let subject = match problem {
             // All folders share one database.
-            FolderProblem::Unsaved(_) => return Finding::about(Kind::Unsaved, me, None),
-            FolderProblem::Replica(name, trouble) => return self.of_replica(name, trouble, me),
+            FolderProblem::Unsaved(_) => Finding::about(kind, me, None),
+            FolderProblem::Replica(name, _) => self.about_replica(kind, name, me),
+            _ => self.about(kind, me),
         };
-        Finding { count: count as u64, ..self.about(kind, me) }
+        Finding {
+            source: Source::Folder(self.row.folder, problem.clone()),
+            text: problem.to_string(),
+            remedy: advice.unwrap_or_default(),
+            count: problem.count(),
+            ..subject
+        }
     }
 
     /// What the replica's device sees too has the key under which that device reports it.
-    fn of_replica(&self, name: &str, trouble: &ReplicaTrouble, me: NodeId) -> Finding {
+    fn about_replica(&self, kind: Kind, name: &str, me: NodeId) -> Finding {
         let is_it = |member: &&MemberStatus| member.replica.iter().any(|one| one.name == name);
         let member = self.row.members.iter().find(is_it);
         let device = member.map_or(me, |member| device_of(member, me));
         let folder = member.and_then(MemberStatus::disk).map(|_| self.row.folder);
-        match trouble {
-            _ if trouble.is_offer() => self.about(Kind::OpenOffer, device),
-            ReplicaTrouble::Failing(ReplicaError::Denied(Denial::Full)) => {
-                Finding::about(Kind::ReplicaFull, device, folder)
-            }
-            ReplicaTrouble::Failing(ReplicaError::Denied(Denial::Disk(_))) => {
-                Finding::about(Kind::ReplicaStorage, device, folder)
-            }
-            ReplicaTrouble::Failing(_) => {
-                Finding { depends_on: vec![me], ..self.about(Kind::ReplicaFailing, device) }
-            }
-            ReplicaTrouble::Unreadable(count, _) => {
-                Finding { count: *count as u64, ..self.about(Kind::Unreadable, me) }
-            }
-            _ => self.about(Kind::Replica, device),
+        match kind {
+            Kind::ReplicaFull | Kind::ReplicaStorage => Finding::about(kind, device, folder),
+            Kind::ReplicaFailing => Finding { depends_on: vec![me], ..self.about(kind, device) },
+            Kind::Unreadable => self.about(kind, me),
+            _ => self.about(kind, device),
         }
     }
 
@@ -235,42 +209,6 @@ impl FolderFacts {
     fn is_starting(&self) -> bool {
         !self.row.scanned && !self.row.paused && self.row.stopped.is_none()
     }
-}
-
-/// What to try first, if no command of kith does it.
-pub fn advice(problem: &FolderProblem) -> Option<&'static str> {
-    Some(match problem {
-        FolderProblem::Stopped(StopReason::RootMissing) => {
-            "mount its disk; syncing resumes by itself"
-        }
-        FolderProblem::Held(holds, _)
-            if holds.iter().all(|hold| hold.reason == HoldReason::Unmounted) =>
-        {
-            "mount that file system; syncing resumes by itself"
-        }
-        FolderProblem::DiskFull(..) => {
-            "free some space on its disk, for example with folder exclude --free; syncing resumes by itself"
-        }
-        FolderProblem::Unreadable(..) => {
-            "check the permissions and the disk, or ignore such paths in .kithignore"
-        }
-        FolderProblem::Stopped(StopReason::Disk(_)) => Kind::FolderStopped.remedy(),
-        FolderProblem::Replica(_, ReplicaTrouble::Failing(ReplicaError::Denied(denial))) => {
-            match denial {
-                Denial::Full => Kind::ReplicaFull.remedy(),
-                Denial::Disk(_) => Kind::ReplicaStorage.remedy(),
-                _ => return None,
-            }
-        }
-        FolderProblem::Replica(_, ReplicaTrouble::Unvouched(..)) => {
-            "apply them unless that device was stolen; files that they replace go to the history"
-        }
-        FolderProblem::Stalled => "check its disk or network mount; syncing resumes by itself",
-        FolderProblem::Uncopyable(_) => {
-            "close the program that uses it; after a crash, open it once with that program"
-        }
-        _ => return None,
-    })
 }
 
 /// The device that a holder's problems are about.

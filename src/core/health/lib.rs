@@ -2,14 +2,15 @@
 //!
 //! An [`Observation`] collects the [`Finding`]s of a moment: this device's own, and those in the
 //! [`HealthReport`]s on the other devices' cards. The [`Ledger`] follows them over time, and
-//! decides which are problems, which are passed on, and when the user is told. Each [`Kind`]
-//! declares the rules for that.
+//! decides which are problems, which are passed on, and when the user is told. The table of all
+//! [`Kind`]s declares the rules for that.
 #![forbid(unsafe_code)]
 
 mod audience;
 mod clocks;
 mod copies;
 mod finding;
+mod fix;
 mod folders;
 mod kind;
 mod ledger;
@@ -17,6 +18,7 @@ mod messages;
 mod observation;
 mod publisher;
 mod report;
+mod table;
 #[cfg(test)]
 mod tests;
 mod visits;
@@ -24,13 +26,15 @@ mod visits;
 pub use audience::ReportAudience;
 pub use copies::discount_copies;
 pub use finding::{Finding, Key, Source};
-pub use folders::{FolderFacts, advice};
-pub use kind::{Area, Kind, Severity};
+pub use fix::{Fix, FixAction, FixCondition};
+pub use folders::FolderFacts;
+pub use kind::{Area, FolderCase, Severity};
 pub use ledger::{Ledger, ListedProblem, Mute, ProblemChange, SavedLedger};
 pub use messages::undelivered;
 pub use observation::{Facts, Observation, Verdict};
 pub use publisher::Publisher;
 pub use report::{HealthReport, ReportKey, ReportKeys, Reported, Version};
+pub use table::{Kind, NoticeKind};
 pub use visits::{Visit, finished_visits};
 
 fn millis(duration: std::time::Duration) -> u64 {

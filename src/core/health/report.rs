@@ -15,8 +15,9 @@ use kith_mesh::NodeId;
 use kith_mesh::record::domain_separated;
 use sha2::{Digest, Sha256};
 
+use super::Kind;
 use super::audience::{ReportAudience, Salt, unlock};
-use super::kind::{Kind, Reach};
+use super::kind::Reach;
 
 const HEAD: &str = "health=";
 const PROBLEM: &str = "p=";

@@ -1,6 +1,7 @@
 //! Two devices with one folder in virtual time. They exchange reports through their cards.
 
 mod folders;
+mod manual;
 mod messages;
 mod reminders;
 mod reports;

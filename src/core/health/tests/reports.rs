@@ -38,15 +38,6 @@ fn a_report_and_the_saved_ledger_keep_their_formats() {
 }
 
 #[test]
-fn the_manual_has_every_kind_with_its_number() {
-    let manual = include_str!("../../../../docs/reference/problems.md");
-    for kind in Kind::ALL {
-        let row = format!("| {} | `{}` |", u8::from(*kind), kind.name());
-        assert!(manual.contains(&row), "{row}");
-    }
-}
-
-#[test]
 fn only_the_network_reads_a_report_and_only_members_read_about_a_folder() {
     let words = report(1).write(&NAS, &keys());
     let stranger = ReportKeys { network: ReportKey::of_network(b""), ..keys() };
