@@ -66,7 +66,7 @@ requests! {
     topology, "topology": Trace, Shout, Tell<Topology>, StartQuery;
     exchange, "exchange":
         Share, GetFile, StopTransfer, ClearTransfers, Forget, FilesSent, DeclineFiles, InboxRead,
-        DeliveriesWanted;
+        DeliveriesWanted, TakeBack;
     courier, "courier":
         Push, LettersWanted, LetterWanted, ConversationWanted, FindLetters, DeleteLetters, Pull,
         Acknowledge, RelaysWanted, FiguresWanted;

@@ -61,6 +61,42 @@ fn downloads(at: &Node) -> Vec<String> {
 
 #[test]
 #[ignore = "full: slow"]
+fn files_that_are_moved_while_the_recipient_is_off_arrive() {
+    let (laptop, desk) = pair();
+    let desk_home = desk.kill();
+    fs::create_dir(path(&laptop, "archive")).unwrap();
+    for name in ["before.txt", "after.txt"] {
+        fs::write(path(&laptop, name), name).unwrap();
+        laptop.tell(&["send", name, "--to", "desk"]);
+    }
+    fs::rename(path(&laptop, "before.txt"), path(&laptop, "archive/1.txt")).unwrap();
+    let laptop = node("laptop").at(laptop.kill()).start();
+    fs::rename(path(&laptop, "after.txt"), path(&laptop, "archive/2.txt")).unwrap();
+    let desk = node("desk").at(desk_home).joins(laptop.addr).start();
+    wait_until("the messages", || desk.tell(&["receive", "--list"]).matches(".txt").count() == 2);
+    desk.tell(&["receive"]);
+    assert_eq!(downloads(&desk), ["after.txt=after.txt", "before.txt=before.txt"]);
+    wait_sent(&laptop, &["received", "received"]);
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_send_that_fails_shares_nothing() {
+    let (laptop, _desk) = pair();
+    send(&laptop, "earlier.txt", b"1");
+    fs::write(path(&laptop, "new.txt"), "2").unwrap();
+    std::os::unix::fs::symlink("new.txt", path(&laptop, "link")).unwrap();
+    let sent = laptop.ask(&["send", "earlier.txt", "link", "new.txt", "--to", "desk"]);
+    assert!(sent.code == Some(1) && !sent.stderr.contains("stays shared"), "{sent:?}");
+    wait_until("only the earlier file", || {
+        let listed = laptop.tell(&["pieces"]);
+        listed.contains("earlier.txt") && !listed.contains("new.txt")
+    });
+    wait_sent(&laptop, &["waiting"]);
+}
+
+#[test]
+#[ignore = "full: slow"]
 fn a_changed_or_deleted_file_fails_at_both_ends_and_blocks_no_other() {
     let (laptop, desk) = pair();
     send(&laptop, "cv.txt", b"typo");
@@ -69,7 +105,8 @@ fn a_changed_or_deleted_file_fails_at_both_ends_and_blocks_no_other() {
     send(&laptop, "gone.txt", b"back");
     send(&laptop, "other.txt", b"other");
     fs::write(path(&laptop, "edited.txt"), "BEFORE").unwrap();
-    fs::rename(path(&laptop, "gone.txt"), path(&laptop, "away.txt")).unwrap();
+    fs::create_dir(path(&laptop, ".Trash")).unwrap();
+    fs::rename(path(&laptop, "gone.txt"), path(&laptop, ".Trash/gone.txt")).unwrap();
 
     let first = desk.ask(&["receive"]);
     assert_eq!(first.code, Some(1), "{first:?}");
@@ -85,7 +122,7 @@ fn a_changed_or_deleted_file_fails_at_both_ends_and_blocks_no_other() {
     assert!(status.contains("none waiting, 2 failed"), "cv.txt was replaced: {status}");
 
     // A failure is an error only once, and a file that is back is received.
-    fs::rename(path(&laptop, "away.txt"), path(&laptop, "gone.txt")).unwrap();
+    fs::rename(path(&laptop, ".Trash/gone.txt"), path(&laptop, "gone.txt")).unwrap();
     let second = desk.ask(&["receive"]);
     assert!(second.code == Some(0) && second.stderr.contains("skipped edited.txt"), "{second:?}");
     assert!(!second.stderr.contains("cv.txt"), "{second:?}");

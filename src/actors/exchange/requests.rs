@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use actix::{Context, Handler, ResponseFuture};
+use actix::{ActorFutureExt, Context, Handler, ResponseActFuture, ResponseFuture, WrapFuture};
 use futures_util::future::{OptionFuture, join, join3};
 use kith_pieces::Audience;
 use kith_pieces::deliveries::{AutomaticDownload, DownloadOrigin};
@@ -17,6 +17,7 @@ use tokio::time::timeout;
 
 use super::super::messages::{
     AcceptFile, ClearTransfers, Forget, GetFile, Refused, Share as ShareMessage, StopTransfer,
+    TakeBack,
 };
 use super::queue::SAVED_WITHIN;
 use super::{Exchange, Get, Share};
@@ -247,5 +248,28 @@ impl Handler<Forget> for Exchange {
             let _ = saved.await;
             told.await.unwrap_or_else(|_| Err(refused("the daemon is restarting its services")))
         })
+    }
+}
+
+impl Handler<TakeBack> for Exchange {
+    type Result = ResponseActFuture<Self, Result<(), Refused>>;
+
+    fn handle(
+        &mut self,
+        TakeBack { files, from }: TakeBack,
+        _: &mut Context<Self>,
+    ) -> Self::Result {
+        let shared = files.clone();
+        let taken = self.ports.files.sync.call(move |store| store.take_back(&shared, from));
+        Box::pin(taken.into_actor(self).map(move |answer, exchange, ctx| {
+            let (listed, unlisted) = files
+                .into_iter()
+                .partition::<Vec<_>, _>(|file| exchange.place.store.is_whole(file));
+            exchange.unlisted(unlisted, ctx);
+            // That tells the core their audiences.
+            listed.into_iter().for_each(|file| exchange.rehash(file, ctx));
+            let answer = answer.map_err(|_| refused("the daemon is restarting its services"))?;
+            answer.map_err(|error| refused(error.to_string()))
+        }))
     }
 }

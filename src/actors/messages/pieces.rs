@@ -189,6 +189,14 @@ pub struct Forget {
     pub file: FileId,
 }
 
+/// To the Exchange: undo the shares of a send that has failed.
+#[derive(Message)]
+#[rtype(result = "Result<(), Refused>")]
+pub struct TakeBack {
+    pub files: Vec<FileId>,
+    pub from: NodeId,
+}
+
 // ---- what happens on links ----
 
 /// To the Exchange and the Folders actor: all bytes of a request have arrived. If the mailbox is full, the sending

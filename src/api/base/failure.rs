@@ -130,6 +130,10 @@ impl Failure {
         Failure { length: Some(bytes), ..failure }
     }
 
+    pub(crate) fn code(&self) -> Code {
+        self.problem.code
+    }
+
     /// Replaces the remedy.
     pub fn trying(mut self, remedy: impl Into<String>) -> Failure {
         self.problem.remedy = remedy.into();

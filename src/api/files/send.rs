@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::path::PathBuf;
 
 use actix_web::web;
-use kith_actors::messages::{PiecesView, Refused, Share};
+use kith_actors::messages::{PiecesView, Refused, Share, TakeBack};
 use kith_mesh::NodeId;
 use kith_pieces::event::TransferId;
 use kith_pieces::rows::TransferPhase;
@@ -19,7 +19,7 @@ use super::shapes::Transfer;
 use crate::base::answers::{Answer, answer, to_its_end};
 use crate::base::bodies::PATHS_BODY_BYTES_MAX;
 use crate::base::context::ApiContext;
-use crate::base::failure::Failure;
+use crate::base::failure::{Code, Failure};
 use crate::base::local_path::absolute;
 use crate::base::operation::operations;
 use crate::messages::routes::send_message;
@@ -32,7 +32,7 @@ operations! {
     /// Sends files and directories to one device
     ///
     /// Responds once all are hashed and the messages with their tickets are on disk. If one cannot
-    /// be shared, no message is sent. The daemon finishes even if the client goes away.
+    /// be shared, none is. The daemon finishes even if the client goes away.
     send_files: post "/api/v1/send" (AskSend) -> SentFiles, patient, body_max(PATHS_BODY_BYTES_MAX);
         [tag = "files"] 200 "the messages and their files", 404 "no node matches the recipient",
         409 "the request was refused";
@@ -85,43 +85,90 @@ async fn send(context: &ApiContext, ask: AskSend) -> Result<SentFiles, Failure> 
     }
     let paths = ask.paths.iter().map(|path| absolute(path)).collect::<Result<_, _>>()?;
     // The name is resolved once, so that all files and messages go to the same key.
-    let (to, mut warning) = recipient(context, &ask.to).await?;
+    let (to, warning) = recipient(context, &ask.to).await?;
     let is_replica = check_replica(context, Some(to), ask.plain).await?;
-    let shared = share_all(context, paths, to).await?;
-    if let Some(file) = shared.iter().find(|file| is_replica && is_public(file)) {
-        let why = format!("{} is public, and an encrypted replica gets no public files", file.name);
-        let remedy = format!("run {KITH} forget FILE, and send it again");
-        return Err(Failure::refused(NOTHING_SENT, Refused { why }).trying(remedy));
+    let mut sending = Sending { context, to, unsent: VecDeque::new() };
+    let sent = async {
+        sending.share_all(paths).await?;
+        if let Some(file) = sending.unsent.iter().find(|file| is_replica && is_public(file)) {
+            let why =
+                format!("{} is public, and an encrypted replica gets no public files", file.name);
+            let remedy = format!("run {KITH} forget FILE, and send it again");
+            return Err(Failure::refused(NOTHING_SENT, Refused { why }).trying(remedy));
+        }
+        sending.send_tickets(ask.text.as_deref(), warning).await
+    };
+    match sent.await {
+        Ok(messages) => Ok(SentFiles { messages }),
+        Err(failure) => Err(sending.take_back(failure).await),
     }
-    let (mut messages, mut unsent) = (Vec::new(), &shared[..]);
-    for (text, files) in compose(ask.text.as_deref(), &shared) {
-        let push = AskPush { to: to.to_string(), text: Some(text.clone()), ..AskPush::default() };
-        let sent = send_message(context, push).await;
-        let mut message = sent.map_err(|failure| failure.also_trying(&forgetting(unsent)))?;
-        message.warnings.extend(warning.take());
-        message.warnings.extend(files.iter().filter(|file| is_public(file)).map(stays_public));
-        messages.push(MessageWithFiles { message, text, files: files.to_vec() });
-        unsent = &unsent[files.len()..];
-    }
-    Ok(SentFiles { messages })
 }
 
-/// Shares several files at a time. The first failure ends it.
-async fn share_all(
-    context: &ApiContext,
-    paths: Vec<PathBuf>,
+struct Sending<'a> {
+    context: &'a ApiContext,
     to: NodeId,
-) -> Result<Vec<Transfer>, Failure> {
-    let (mut paths, mut running) = (paths.into_iter(), VecDeque::new());
-    let mut shared = Vec::new();
-    loop {
-        for path in paths.by_ref().take(AHEAD - running.len()) {
-            let what = format!("cannot share {}", path.display());
-            let begun = context.ask(Share { path, to: Some(to) }).await?;
-            running.push_back(begun.map_err(|why| Failure::refused(&what, why))?);
+    /// The files that are shared, and in no message yet.
+    unsent: VecDeque<Transfer>,
+}
+
+impl Sending<'_> {
+    /// Shares several files at a time. After a failure, it only waits for those that have begun.
+    async fn share_all(&mut self, paths: Vec<PathBuf>) -> Result<(), Failure> {
+        let (context, to) = (self.context, Some(self.to));
+        let (mut paths, mut running) = (paths.into_iter(), VecDeque::new());
+        let mut result = Ok(());
+        loop {
+            while result.is_ok()
+                && running.len() < AHEAD
+                && let Some(path) = paths.next()
+            {
+                let what = format!("cannot share {}", path.display());
+                let begun = context.ask(Share { path, to }).await;
+                let begun =
+                    begun.and_then(|begun| begun.map_err(|why| Failure::refused(&what, why)));
+                result = begun.map(|transfer| running.push_back(transfer));
+            }
+            let Some(transfer) = running.pop_front() else { return result };
+            let shared = until_shared(context, transfer).await;
+            result = result.and(shared.map(|file| self.unsent.push_back(file)));
         }
-        let Some(transfer) = running.pop_front() else { return Ok(shared) };
-        shared.push(until_shared(context, transfer).await?);
+    }
+
+    /// The first message gets the words and the warning.
+    async fn send_tickets(
+        &mut self,
+        words: Option<&str>,
+        mut warning: Option<String>,
+    ) -> Result<Vec<MessageWithFiles>, Failure> {
+        let shared = Vec::from(self.unsent.clone());
+        let mut messages = Vec::new();
+        for (text, files) in compose(words, &shared) {
+            let push =
+                AskPush { to: self.to.to_string(), text: Some(text.clone()), ..AskPush::default() };
+            let mut message = send_message(self.context, push).await?;
+            message.warnings.extend(warning.take());
+            message.warnings.extend(files.iter().filter(|file| is_public(file)).map(stays_public));
+            let files = self.unsent.drain(..files.len()).collect();
+            messages.push(MessageWithFiles { message, text, files });
+        }
+        Ok(messages)
+    }
+
+    /// Ends the shares that no message names, and returns the failure for the user.
+    async fn take_back(self, failure: Failure) -> Failure {
+        let files = Vec::from_iter(self.unsent.iter().filter_map(|file| Some(file.file_id?.0)));
+        // After a timeout, the message may still be sent, and then needs its files.
+        let is_certain = !matches!(failure.code(), Code::Timeout | Code::Unavailable);
+        let message = TakeBack { files, from: self.to };
+        if self.unsent.is_empty()
+            || is_certain && matches!(self.context.ask_patiently(message).await, Ok(Ok(())))
+        {
+            return failure;
+        }
+        let names = first_few(&Vec::from_iter(self.unsent.into_iter().map(|file| file.name)));
+        failure.also_trying(&format!(
+            "{names} stays shared; to stop sharing it, run {KITH} forget FILE"
+        ))
     }
 }
 
@@ -162,9 +209,4 @@ fn stays_public(file: &Transfer) -> String {
         "{} was public already and stays public; to restrict it, run {KITH} forget FILE and send it again",
         file.name
     )
-}
-
-fn forgetting(unsent: &[Transfer]) -> String {
-    let names = first_few(&Vec::from_iter(unsent.iter().map(|file| file.name.clone())));
-    format!("{names} stays shared; to stop sharing it, run {KITH} forget FILE")
 }

@@ -196,6 +196,7 @@ answers!(
 answers!(StopTransfer, |fake, m| format!("stop {}", m.transfer), fake.result(()));
 answers!(ClearTransfers, |_fake, _m| "clear transfers".into(), ());
 answers!(Forget, |fake, m| format!("forget {}", m.file.short()), fake.result(()));
+answers!(TakeBack, |fake, m| format!("take back {}", m.files.len()), fake.result(()));
 answers!(FilesSent, |fake, m| format!("files sent {}", m.files.len()), fake.result(()));
 
 impl Handler<DeclineFiles> for Fake {

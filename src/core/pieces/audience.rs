@@ -62,6 +62,13 @@ impl Audience {
         }
     }
 
+    /// Takes a recipient off a private file.
+    pub fn remove(&mut self, recipient: &NodeId) {
+        if let Audience::Private { recipients, .. } = self {
+            recipients.remove(recipient);
+        }
+    }
+
     /// Whether every member may download the file.
     pub fn is_public(&self) -> bool {
         *self == Audience::Public

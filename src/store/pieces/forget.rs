@@ -1,16 +1,18 @@
 //! Removes files from the list, even while they are read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use kith_mesh::NodeId;
 use kith_os::Meta;
-use kith_pieces::FileId;
+use kith_pieces::deliveries::DeliveryDirection;
+use kith_pieces::{Audience, FileId};
 
 use super::place::Place;
-use super::{Item, PieceStore};
+use super::{FileOrigin, Item, PieceStore};
 use crate::database::DbError;
 
 #[derive(Debug, thiserror::Error)]
@@ -90,13 +92,39 @@ impl PieceStore {
         let _adding = self.0.adding.lock();
         spent.retain(|(file, item)| self.item(file).is_some_and(|now| Arc::ptr_eq(&now, item)));
         let files = Vec::from_iter(spent.into_iter().map(|(file, _)| file));
-        if !files.is_empty() {
-            self.0.catalog.remove(&files)?;
+        self.drop_rows(&files).map(|()| files)
+    }
+
+    /// Undoes the shares of a send that has failed. The recipient keeps the files that it was sent before.
+    pub fn take_back(&self, files: &[FileId], from: NodeId) -> Result<(), DbError> {
+        let keys = self.deliveries().into_keys();
+        let sent =
+            keys.filter(|key| key.direction == DeliveryDirection::Outgoing && key.peer == from);
+        let sent = BTreeSet::from_iter(sent.map(|key| key.file));
+        let _adding = self.0.adding.lock();
+        let mut unlisted = Vec::new();
+        for file in files.iter().filter(|file| !sent.contains(file)) {
+            let Some(item) = self.item(file).filter(|item| item.whole()) else { continue };
+            let mut row = item.row.clone();
+            row.audience.remove(&from);
+            if row.kind == FileOrigin::Shared && row.audience == Audience::NOBODY {
+                unlisted.push(*file);
+            } else if row != item.row {
+                self.0.catalog.put_row(file, &row)?;
+                self.put_item(*file, Item::new(row));
+            }
         }
-        for file in &files {
+        self.drop_rows(&unlisted)
+    }
+
+    fn drop_rows(&self, files: &[FileId]) -> Result<(), DbError> {
+        if !files.is_empty() {
+            self.0.catalog.remove(files)?;
+        }
+        for file in files {
             self.take_item(file);
         }
-        Ok(files)
+        Ok(())
     }
 
     /// Removes a file from the list on disk. If that fails, the file stays known, so that it can be forgotten again.

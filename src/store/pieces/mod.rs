@@ -22,6 +22,7 @@ mod hash;
 mod holding_area;
 mod items;
 mod layout;
+mod moved;
 pub(super) mod place;
 mod prepare;
 mod queue;
@@ -151,6 +152,8 @@ struct Inner {
     /// Only one thread at a time may add files. The lock is held from the check of the list until the new file is in
     /// the list.
     adding: Mutex<()>,
+    /// Held during a search for moved files.
+    searching: Mutex<()>,
     /// The paths that running copies have chosen. Unlike downloads, they are not in the list.
     copy_targets: Mutex<BTreeSet<PathBuf>>,
     /// A number that grows when the store is halted, and again when it is recalled. So it is odd while the store is
@@ -171,6 +174,8 @@ struct Item {
     /// Whether a download of this file runs or is being prepared.
     busy: AtomicBool,
     running: Mutex<Weak<Download>>,
+    /// Whether the file was looked for since it went missing.
+    was_sought: AtomicBool,
     /// Whether this is a second copy of a complete file. Only the first copy is in the list of files.
     copy: bool,
 }
@@ -187,8 +192,8 @@ impl Item {
     }
 
     fn of(row: Row, copy: bool) -> Item {
-        let (problem, last_logged, mismatch, busy, running) = Default::default();
-        Item { row, problem, last_logged, mismatch, busy, running, copy }
+        let (problem, last_logged, mismatch, busy, running, was_sought) = Default::default();
+        Item { row, problem, last_logged, mismatch, busy, running, was_sought, copy }
     }
 
     fn running(&self) -> Option<Arc<Download>> {
@@ -243,6 +248,7 @@ impl PieceStore {
             files: Mutex::default(),
             limits: Mutex::new(limits),
             adding: Mutex::default(),
+            searching: Mutex::default(),
             copy_targets: Mutex::default(),
             epoch: AtomicU64::new(0),
         };

@@ -30,7 +30,14 @@ pub(crate) struct Stamp {
     changed: (i64, i64),
 }
 
+/// The part of a [`Stamp`] that stays when the file is moved within its disk.
+pub(super) type LastingStamp = (u64, u64, (i64, i64));
+
 impl Stamp {
+    pub(super) fn lasting(&self) -> LastingStamp {
+        (self.inode, self.bytes, self.written)
+    }
+
     pub fn of(meta: &Meta) -> Stamp {
         Stamp {
             bytes: meta.bytes,

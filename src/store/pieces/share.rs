@@ -5,6 +5,7 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -308,6 +309,9 @@ impl PieceStore {
     }
 
     fn look_again(&self, file: &FileId, progress: Progress) -> Rehashed {
+        if let Err(error) = self.follow_move(file, progress) {
+            return Rehashed::Gone(error.to_string());
+        }
         let item = match self.item(file) {
             Some(item) if item.whole() => item,
             _ => return Rehashed::Forgotten,
@@ -329,6 +333,7 @@ impl PieceStore {
             Ok(before) => before,
             Err(failed) => return gone(failed),
         };
+        item.was_sought.store(false, Ordering::Relaxed);
         if before == loaded.stamps {
             // The files have not changed. They were only missing for a while.
             return Rehashed::Same(known(*file, &item.row));

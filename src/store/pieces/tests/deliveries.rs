@@ -6,7 +6,7 @@ use kith_pieces::deliveries::{DeliveryDirection, DeliveryObstacle, DeliveryOutco
 use super::*;
 use crate::database::encode;
 
-fn delivery() -> (DeliveryKey, DeliveryRecord) {
+pub(super) fn delivery() -> (DeliveryKey, DeliveryRecord) {
     let key = DeliveryKey {
         direction: DeliveryDirection::Incoming,
         peer: NodeId([2; 32]),

@@ -7,6 +7,7 @@ mod downloads;
 mod existing_targets;
 mod full_disks;
 mod golden;
+mod moved;
 mod parts;
 mod renaming;
 mod rules;
