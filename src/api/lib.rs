@@ -38,6 +38,7 @@ mod ui;
 pub use kith_actors::services::Services;
 
 pub use self::base::access::Token;
+pub use self::base::amounts::Amount;
 pub use self::base::answers::WAIT_MS_MAX;
 pub use self::base::context::{DaemonInfo, Drain, RestartCheck};
 pub use self::base::{failure, join_info, operation, proof, resolve_node};
@@ -48,6 +49,6 @@ pub use self::forwards::tunnel;
 pub use self::http::guard::REQUEST_TIMEOUT;
 pub use self::http::server::{ApiError, Endpoint, RunningApi, serve};
 pub use self::members::invitation;
-pub use self::messages::routes as letters;
+pub use self::messages::routes::{KEY_BYTES_MAX, LIMIT_MAX, RELAYS_MAX, TEXT_BYTES_MAX, shards};
 pub use self::ui::remote_ui;
 pub use crate::routes::op;

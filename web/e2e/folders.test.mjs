@@ -75,6 +75,42 @@ test("a folder is added, joined through a letter, a deleted file comes back from
   assert.ok(existsSync(join(mine, "todo.txt")), "the files stay");
 }));
 
+/** Reads the question that a button asks, and declines. */
+async function question(page, button) {
+  await button.click();
+  const words = await page.textContent("dialog.ask p");
+  await page.click("dialog [name=no]");
+  return words.toLowerCase();
+}
+
+test("the command and the page name the same consequences of leaving and of reverting", world.page({}, async (visit, t, five) => {
+  const { page } = visit;
+  const { alice, bob } = five;
+  const [thesis, copy, manual, original] = ["thesis", "thesis-of-bob", "manual", "manual-of-bob"].map((name) => join(five.home, name));
+  for (const directory of [thesis, original]) mkdirSync(directory);
+  await bob.ask("folder", "join", (await alice.ask("folder", "add", thesis)).trim(), copy);
+  await alice.ask("folder", "join", (await bob.ask("folder", "add", original)).trim(), manual, "--receive-only");
+  for (const directory of [thesis, manual]) await alice.ask("folder", "wait", directory);
+  await bob.ask("folder", "pause", copy);
+  writeFileSync(join(thesis, "chapter.txt"), "only here\n");
+  writeFileSync(join(manual, "notes.txt"), "only here\n");
+  await visit.tab("folders");
+
+  const { stderr } = await alice.run("folder", "leave", thesis, "--dry-run");
+  const [, consequence] = /^warning: (this device has the last copy of 1 file, such as chapter\.txt.*)$/m.exec(stderr) ?? assert.fail(stderr);
+  const leaving = page.locator(`[data-folder="${thesis}"]`);
+  await leaving.locator(".opener").click();
+  assert.ok((await question(page, leaving.locator(".leave"))).includes(consequence));
+
+  const { count, changes } = await alice.json("folder", "revert", manual, "--dry-run");
+  assert.deepEqual([count, changes.map(({ path }) => path)], [1, ["notes.txt"]]);
+  const reverting = page.locator(`[data-folder="${manual}"] [data-fix=revert]`).first();
+  assert.match(await question(page, reverting), /1 local change, including the edits to notes\.txt\./);
+
+  assert.ok(existsSync(join(manual, "notes.txt")), "a preview changes nothing");
+  for (const directory of [thesis, manual]) await alice.ask("folder", "leave", directory);
+}));
+
 test("a setting that is changed on the page counts at once, and after a restart", world.page({}, async (visit, t, five) => {
   const { page } = visit;
   const now = async () => (await five.alice.json("config", "--running")).settings.find((row) => row.key === "pieces.download_bytes_per_second").value;

@@ -188,6 +188,9 @@ test("an encrypted replica is added, accepted, verified, unshared and removed", 
   await host.page.click("dialog [type=submit]");
   await host.tab("folders");
   await host.page.click('[data-hosted]:has-text("keeps 90 d") .options');
+  await host.page.fill("dialog [name=keep]", "6m");
+  await host.page.click("dialog [type=submit]");
+  await host.page.waitForSelector('dialog [role=alert]:has-text("m is ambiguous")');
   await host.page.fill("dialog [name=keep]", "30d");
   await host.page.click("dialog [type=submit]");
   await host.page.waitForSelector('[data-hosted]:has-text("quota 2.0 GiB · keeps 30 d")');

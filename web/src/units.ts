@@ -6,7 +6,7 @@ const BYTES: Scale = [
   ["TiB", 2 ** 40], ["TB", 1e12], ["GiB", 2 ** 30], ["GB", 1e9], ["MiB", 2 ** 20], ["MB", 1e6], ["KiB", 2 ** 10], ["kB", 1e3], ["B", 1],
 ];
 const SECONDS: Scale = [["d", 86_400], ["h", 3600], ["min", 60], ["s", 1], ["ms", 0.001]];
-export const SCALES: Record<string, Scale> = { bytes: BYTES, bytes_per_second: BYTES, seconds: SECONDS };
+const SCALES: Record<string, Scale> = { bytes: BYTES, bytes_per_second: BYTES, seconds: SECONDS };
 
 type Unit = string | null | undefined;
 

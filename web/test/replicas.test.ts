@@ -1,7 +1,6 @@
 import { expect, it } from "vitest";
 import { actionOf } from "../src/folders/actions";
 import { memberLine } from "../src/folders/words";
-import { policyOf } from "../src/replicas/policy";
 import { resultLines } from "../src/replicas/words";
 import type { MemberProgress, ReplicaVerified } from "../src/shapes";
 
@@ -13,16 +12,6 @@ it("describes a replica as encrypted, with what it has reported", () => {
   expect(line({ bytes: 0, max_bytes: 2 ** 30, keep_s: 86_400, verified_ms: 1000 }))
     .toBe("nas: encrypted backup · online · lacks 2 changes · 0 B · quota 1.0 GiB · keeps 1 d · verified 60 s ago");
   expect(line({ bytes: null, keep_s: null })).toBe("nas: encrypted backup · online · lacks 2 changes · not verified yet");
-});
-
-it("reads a policy with or without a quota", () => {
-  expect(policyOf("90d", "1.5 GiB")).toEqual({ keep_s: 7_776_000, max_bytes: 1.5 * 2 ** 30 });
-  for (const max of ["", "0"]) expect(policyOf("1 h", max)).toEqual({ keep_s: 3600, max_bytes: 0 });
-});
-
-it("refuses a policy that would have to be guessed", () => {
-  for (const keep of ["90", "", "0 d", "-1 d", "3 m", "5 ms", "1 GiB"]) expect(() => policyOf(keep, "")).toThrow(`Cannot use "${keep}"`);
-  for (const max of ["200", "lots", "0.1 B", "10 Mb", "10 MB/s", "1.2.3 GB"]) expect(() => policyOf("1 d", max)).toThrow(`Cannot use "${max}"`);
 });
 
 it("reports no damage only if a verification found none", () => {

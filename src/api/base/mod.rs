@@ -1,6 +1,7 @@
 //! What the handlers of all capabilities use. It knows none of them.
 
 pub(crate) mod access;
+pub(crate) mod amounts;
 pub(crate) mod answers;
 pub(crate) mod bodies;
 pub(crate) mod context;

@@ -4,6 +4,7 @@ use actix_web::web;
 use kith_actors::messages::{ControlFolder, FolderAction, FolderDone};
 use serde::{Deserialize, Serialize};
 
+use crate::base::amounts::Amount;
 use crate::base::answers::{Answer, answer};
 use crate::base::context::ApiContext;
 use crate::base::failure::Failure;
@@ -89,7 +90,7 @@ pub struct AskFolderOptions {
     pub confirm_deletes: Option<bool>,
     /// The size cap of the history in bytes; 0 selects the default, a tenth of the disk.
     #[serde(default)]
-    pub history_max_bytes: Option<u64>,
+    pub history_max_bytes: Option<Amount>,
     /// Whether `.gitignore` files apply, too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gitignore: Option<bool>,
@@ -175,6 +176,7 @@ async fn set_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskFolderOptions>,
 ) -> Answer<FolderResult> {
+    let history_max_bytes = body.history_max_bytes.as_ref().map(Amount::limit_bytes).transpose()?;
     if body.gitignore.is_some() || body.ignore_litter.is_some() {
         let action = FolderAction::Ignore { gitignore: body.gitignore, litter: body.ignore_litter };
         act(&context, "change", &body.folder, action).await?;
@@ -182,10 +184,7 @@ async fn set_folder(
     if let Some(on) = body.exclude_caches {
         act(&context, "change", &body.folder, FolderAction::ExcludeCaches(on)).await?;
     }
-    let action = FolderAction::Set {
-        confirm_deletes: body.confirm_deletes,
-        history_max_bytes: body.history_max_bytes,
-    };
+    let action = FolderAction::Set { confirm_deletes: body.confirm_deletes, history_max_bytes };
     control(&context, "change", &body.folder, action).await
 }
 

@@ -20,11 +20,12 @@ use kith_text::pasted;
 use serde::{Deserialize, Serialize};
 
 use super::control::act;
-use super::hosting::{HostedPurged, check_policy};
+use super::hosting::{HostedPurged, policy};
 use super::list::current;
 use super::lookup::find;
 use super::replicas::{ReplicaAction, control};
 use super::shapes::{Folder, FolderMember, MemberProgress};
+use crate::base::amounts::Amount;
 use crate::base::answers::{Answer, answer};
 use crate::base::context::ApiContext;
 use crate::base::failure::Failure;
@@ -111,10 +112,10 @@ pub struct AskDiskBackup {
     pub recovery_code: Option<String>,
     /// How long history stays, seconds; at first 90 days.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub keep_s: Option<u32>,
+    pub keep_s: Option<Amount>,
     /// The quota of this folder's backup; 0 for none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub max_bytes: Option<u64>,
+    pub max_bytes: Option<Amount>,
     /// Whether a shorter history takes effect at once.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub now: bool,
@@ -218,13 +219,13 @@ async fn back_up_to_disk(
     context: web::Data<ApiContext>,
     body: web::Json<AskDiskBackup>,
 ) -> Answer<DiskBackup> {
-    check_policy(body.keep_s, body.max_bytes)?;
+    let (keep_s, max_bytes) = policy(body.keep_s.as_ref(), body.max_bytes.as_ref())?;
     let code = body.recovery_code.as_deref().map(pasted::find::<RecoveryCode>).transpose();
     let request = DiskRequest {
         destination: absolute(&body.to)?,
         code: code.map_err(|error| Failure::usage(error.to_string(), "copy it again"))?,
-        keep_s: body.keep_s,
-        max_bytes: body.max_bytes,
+        keep_s,
+        max_bytes,
         shortens_now: body.now,
     };
     answer(Request { context: &context, ask: &body, request }.run().await?)

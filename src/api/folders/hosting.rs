@@ -1,7 +1,5 @@
 //! Routes for the encrypted replicas that this node stores.
 
-use std::path::PathBuf;
-
 use actix_web::web;
 use data_encoding::HEXLOWER;
 use kith_actors::messages::{ChangeHosting, HostedWanted, Refused, ShownReplica};
@@ -15,6 +13,7 @@ use super::list::labelled;
 use super::lookup::FolderLookupError;
 use super::offers::FolderOffer;
 use super::shapes::FolderMember;
+use crate::base::amounts::Amount;
 use crate::base::answers::{Answer, answer};
 use crate::base::context::ApiContext;
 use crate::base::failure::Failure;
@@ -98,10 +97,10 @@ pub struct AskHostedPolicy {
     pub id: String,
     /// How long history stays, seconds.
     #[serde(default)]
-    pub keep_s: Option<u32>,
+    pub keep_s: Option<Amount>,
     /// The quota; 0 for none.
     #[serde(default)]
-    pub max_bytes: Option<u64>,
+    pub max_bytes: Option<Amount>,
     /// Whether a shorter history takes effect at once.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub now: bool,
@@ -143,7 +142,8 @@ async fn set_hosted_replica(
     body: web::Json<AskHostedPolicy>,
 ) -> Answer<HostedReplica> {
     let (folder, old) = find(&context, &body.id).await?;
-    for step in [setting(None, body.keep_s, body.max_bytes)?]
+    let (keep_s, max_bytes) = policy(body.keep_s.as_ref(), body.max_bytes.as_ref())?;
+    for step in [HostChange::Set { directory: None, keep_s, max_bytes }]
         .into_iter()
         .chain(body.now.then_some(HostChange::ShortenNow))
     {
@@ -176,16 +176,13 @@ async fn leave_hosted_replica(
     answer(old)
 }
 
-/// The change to this directory and policy, if the policy is valid.
-pub(super) fn setting(
-    directory: Option<PathBuf>,
-    keep_s: Option<u32>,
-    max_bytes: Option<u64>,
-) -> Result<HostChange, Failure> {
-    check_policy(keep_s, max_bytes).map(|()| HostChange::Set { directory, keep_s, max_bytes })
-}
-
-pub(super) fn check_policy(keep_s: Option<u32>, max_bytes: Option<u64>) -> Result<(), Failure> {
+/// The seconds of history and the quota that a request names, if they are valid.
+pub(super) fn policy(
+    keep: Option<&Amount>,
+    max: Option<&Amount>,
+) -> Result<(Option<u32>, Option<u64>), Failure> {
+    let keep_s = keep.map(Amount::history_seconds).transpose()?;
+    let max_bytes = max.map(Amount::limit_bytes).transpose()?;
     if keep_s == Some(0) {
         return Err(Failure::usage(
             "history must be kept for at least a second",
@@ -198,7 +195,7 @@ pub(super) fn check_policy(keep_s: Option<u32>, max_bytes: Option<u64>) -> Resul
             "use a size such as 200GiB, or 0 for none",
         ));
     }
-    Ok(())
+    Ok((keep_s, max_bytes))
 }
 
 pub(super) async fn change(

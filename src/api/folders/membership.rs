@@ -118,6 +118,10 @@ async fn add_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskFolder>,
 ) -> Answer<FolderTickets> {
+    answer(FolderTickets::of(&add(&context, body.into_inner()).await?))
+}
+
+pub(super) async fn add(context: &ApiContext, ask: AskFolder) -> Result<FolderTicket, Failure> {
     let AskFolder {
         path,
         ticket,
@@ -130,7 +134,7 @@ async fn add_folder(
         plain,
         backup,
         exclude_caches,
-    } = body.into_inner();
+    } = ask;
     let what = format!("cannot use {path}");
     let directory = absolute(&path)?;
     if is_file(directory.clone()).await {
@@ -151,9 +155,7 @@ async fn add_folder(
         is_backup: backup,
         excludes_caches: exclude_caches,
     };
-    let added = context.ask_patiently(message).await?;
-    let ticket = added.map_err(|why| Failure::refused(&what, why))?;
-    answer(FolderTickets::of(&ticket))
+    context.ask_patiently(message).await?.map_err(|why| Failure::refused(&what, why))
 }
 
 /// A path that cannot be read is no file here; adding it then fails with the reason.
@@ -203,12 +205,14 @@ async fn leave_folder(
     let AskLeaveFolder { folder, dry_run } = body.into_inner();
     let what = format!("cannot leave {folder}");
     // A file that was just written may be a last copy. Leaving itself never waits for the disk.
-    let is_late = dry_run
-        && timeout(PREVIEW_SCAN_TIMEOUT, scanned(&context, &folder))
-            .await
-            .ok()
-            .transpose()?
-            .is_none();
+    let mut is_late = false;
+    if dry_run {
+        match timeout(PREVIEW_SCAN_TIMEOUT, scanned(&context, &folder)).await {
+            // A folder that cannot be scanned is paused or has stopped, which is a consequence of its own.
+            Ok(scan) => drop(scan?),
+            Err(_elapsed) => is_late = true,
+        }
+    }
     let (all, folder) = (current(&context).await?, expand_home(&folder)?);
     let found = find(&all, &folder);
     let mut consequences = found.as_ref().map(|found| of_leaving(found)).unwrap_or_default();

@@ -10,6 +10,7 @@ pub(super) mod discarding;
 pub(super) mod disks;
 pub(super) mod explanation;
 pub(super) mod files;
+mod fixes;
 pub(super) mod freeing;
 mod git;
 pub(super) mod history;
@@ -23,6 +24,7 @@ pub(super) mod matching;
 pub(super) mod membership;
 mod merge;
 mod notices;
+pub(super) mod offering;
 pub(super) mod offers;
 mod progress;
 mod reader;
@@ -41,6 +43,7 @@ pub use kith_folders::sharing::directory_name;
 pub use kith_folders::status::{
     Action, HeldDirectory, HistoryUsage, HoldReason, Polling, Presence,
 };
+pub use kith_health::{FixAction, NoticeKind};
 pub use kith_text::quantity;
 
 pub use self::conflicts::{AskResolve, ConflictSides, Keep, Resolved};
@@ -51,6 +54,7 @@ pub use self::discarding::{AskRevert, Reverted};
 pub use self::disks::{AskDiskBackup, AskPurgeDisks, DiskBackup, DiskBackupOutcome, DiskDetails};
 pub use self::explanation::{PathExplanation, PathStanding};
 pub use self::files::{FolderEntry, FolderFiles};
+pub use self::fixes::{FolderFix, restore_command};
 pub use self::freeing::{AskFree, Freed, KeptFile, SingleCopy};
 pub use self::history::{
     AskRestore, CLOCK_SLACK_MS, FolderChange, FolderLog, FolderVersions, LOG_LIMIT_MAX,
@@ -64,7 +68,8 @@ pub use self::listing::{FolderListing, Here, ListedEntry, SyncRule, UnaskedMembe
 pub use self::lookup::{FolderLookupError, find};
 pub use self::matching::{AskLookup, PathMatches, PathsFound};
 pub use self::membership::{AskFolder, AskLeaveFolder, FolderTickets, LeftFolder};
-pub use self::notices::{FixAction, FolderFix, FolderNotice, NoticeKind, restore_command};
+pub use self::notices::FolderNotice;
+pub use self::offering::{AskOffer, DirectoryOffered};
 pub use self::offers::{
     AcceptedFolder, AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, FolderOffer, OfferedSize,
 };

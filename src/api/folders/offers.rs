@@ -22,6 +22,7 @@ use super::hosting;
 use super::list::labelled;
 use super::listing::relative;
 use super::shapes::FolderMember;
+use crate::base::amounts::Amount;
 use crate::base::answers::{Answer, answer, on_disk};
 use crate::base::context::ApiContext;
 use crate::base::failure::{Code, Failure};
@@ -104,10 +105,10 @@ pub struct AskAccept {
     pub merge: bool,
     /// For an encrypted replica, how long history stays, in seconds; 90 days by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub keep_s: Option<u32>,
+    pub keep_s: Option<Amount>,
     /// For an encrypted replica, its quota; none by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub max_bytes: Option<u64>,
+    pub max_bytes: Option<Amount>,
     /// Whether changes made here stay here.
     #[serde(default)]
     pub receive_only: bool,
@@ -206,7 +207,7 @@ async fn accept_folder(
     let (folder, offer) = find(offers, &body.offer)?;
     let selection = selection(body.on_demand, &body.select)?;
     let mode = AcceptMode { receive_only: body.receive_only, gitignore: body.gitignore, selection };
-    let policy = (body.keep_s, body.max_bytes);
+    let policy = hosting::policy(body.keep_s.as_ref(), body.max_bytes.as_ref())?;
     if offer.encrypted && (body.merge || mode != AcceptMode::default()) {
         return Err(Failure::usage(
             "an encrypted replica has no files to merge, publish or ignore",
@@ -279,7 +280,7 @@ async fn accept(
         let changed = hosting::change(
             context,
             folder,
-            hosting::setting(Some(path.clone()), keep_s, max_bytes)?,
+            HostChange::Set { directory: Some(path.clone()), keep_s, max_bytes },
         )
         .await?;
         return Ok(changed.map(|()| path.display().to_string()));

@@ -122,24 +122,14 @@ async fn share_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskShareFolder>,
 ) -> Answer<FolderShared> {
-    let grant = match (body.encrypted, body.read_only) {
-        (true, true) => {
-            return Err(Failure::usage(
-                "an encrypted replica cannot read the folder at all",
-                "leave out read_only",
-            ));
-        }
-        // A failure for one device must not lose the code of another.
-        (true, false) if body.with.len() > 1 => {
-            return Err(Failure::usage(
-                "each encrypted replica gets its own recovery code",
-                "name one device at a time",
-            ));
-        }
-        (true, false) => FolderGrant::Encrypted,
-        (false, true) => FolderGrant::Read,
-        (false, false) => FolderGrant::Write,
-    };
+    let grant = grant(body.encrypted, body.read_only)?;
+    // A failure for one device must not lose the code of another.
+    if body.encrypted && body.with.len() > 1 {
+        return Err(Failure::usage(
+            "each encrypted replica gets its own recovery code",
+            "name one device at a time",
+        ));
+    }
     answer(
         Request { context: &context, folder: &body.folder, grant, plain: body.plain }
             .run(&body.with)
@@ -177,6 +167,37 @@ async fn unshare_folder(
     answer(done)
 }
 
+pub(super) fn grant(encrypted: bool, read_only: bool) -> Result<FolderGrant, Failure> {
+    match (encrypted, read_only) {
+        (true, true) => Err(Failure::usage(
+            "an encrypted replica cannot read the folder at all",
+            "leave out read_only",
+        )),
+        (true, false) => Ok(FolderGrant::Encrypted),
+        (false, true) => Ok(FolderGrant::Read),
+        (false, false) => Ok(FolderGrant::Write),
+    }
+}
+
+/// The nodes that a request names, each once. There is at least one.
+pub(super) async fn checked_nodes(
+    context: &ApiContext,
+    with: &[String],
+) -> Result<Vec<NodeId>, Failure> {
+    if !(1..=MEMBERS_MAX).contains(&with.len()) {
+        let why = format!("the request must name between 1 and {MEMBERS_MAX} devices");
+        return Err(Failure::usage(why, &format!("{KITH} devices lists them")));
+    }
+    let mut nodes = Vec::new();
+    for who in with {
+        let id = named(context, who).await?;
+        if !nodes.contains(&id) {
+            nodes.push(id);
+        }
+    }
+    Ok(nodes)
+}
+
 /// Gives a replica a new recovery code.
 pub(super) async fn renew_code(
     context: &ApiContext,
@@ -208,18 +229,18 @@ async fn declined_by(context: &ApiContext, folder: FolderId) -> Result<Vec<NodeI
 }
 
 /// A request to share or unshare.
-struct Request<'a> {
-    context: &'a ApiContext,
-    folder: &'a str,
-    grant: FolderGrant,
-    plain: bool,
+pub(super) struct Request<'a> {
+    pub context: &'a ApiContext,
+    pub folder: &'a str,
+    pub grant: FolderGrant,
+    pub plain: bool,
 }
 
 impl Request<'_> {
     /// Checks the request for all nodes, then changes the member list, and then the offers.
-    async fn run(&self, with: &[String]) -> Result<FolderShared, Failure> {
+    pub async fn run(&self, with: &[String]) -> Result<FolderShared, Failure> {
         let context = self.context;
-        let nodes = self.nodes(with).await?;
+        let nodes = checked_nodes(context, with).await?;
         let folder = expand_home(self.folder)?.into();
         let message = PlanSharing { folder, nodes: nodes.clone(), grant: self.grant };
         let planned = context.ask_patiently(message);
@@ -289,21 +310,6 @@ impl Request<'_> {
             changed.await?.map_err(|why| self.refusal(None, why))?;
         }
         Ok(FolderShared { name, nodes: steps.into_iter().map(|(_, node)| node).collect() })
-    }
-
-    async fn nodes(&self, with: &[String]) -> Result<Vec<NodeId>, Failure> {
-        if !(1..=MEMBERS_MAX).contains(&with.len()) {
-            let why = format!("the request must name between 1 and {MEMBERS_MAX} devices");
-            return Err(Failure::usage(why, &format!("{KITH} devices lists them")));
-        }
-        let mut nodes = Vec::new();
-        for who in with {
-            let id = named(self.context, who).await?;
-            if !nodes.contains(&id) {
-                nodes.push(id);
-            }
-        }
-        Ok(nodes)
     }
 
     /// Makes a node a replica and returns its recovery code, or ends that.

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::thread;
 
-use kith_api::folders::{AskFolderWait, Folder, FolderAccess, Folders, MemberProgress};
+use kith_api::folders::{AskFolder, AskFolderWait, Folder, FolderAccess, Folders, MemberProgress};
 use kith_api::op;
 use kith_api::shapes::Shaped;
 use kith_members::ListRole;
@@ -13,8 +13,8 @@ use kith_text::{folder_argument, in_shell};
 
 use super::args::everyday::BackupArgs;
 use super::args::replicas::ReplicaPolicy;
-use super::args::{FolderOptions, OneFolder};
-use super::everyday::{Device, added, existing, has_other_members, resolve, share, share_new};
+use super::args::{FolderMode, FolderOptions, OneFolder};
+use super::everyday::{Device, existing, has_other_members, offer_new, resolve, share};
 use super::{control, disks, membership, naming, preview, table};
 use crate::cli::base::client::Client;
 use crate::cli::base::daemon;
@@ -157,8 +157,9 @@ fn offer(
     if let Some(folder) = known {
         CliError::gravest(devices.iter().map(|one| share(client, &folder, one, access, false)))?;
     } else {
-        membership::create_for_backup(client, dir, args.exclude_caches)?;
-        share_new(client, &added(client, dir)?, devices, access, false)?;
+        let folder = membership::new_folder(dir, FolderMode::default())?;
+        let folder = AskFolder { backup: true, exclude_caches: args.exclude_caches, ..folder };
+        offer_new(client, dir, folder, devices, access)?;
     }
     print(&format!("{KITH} backup shows whether it is complete\n"))
 }

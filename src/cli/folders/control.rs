@@ -148,7 +148,7 @@ pub fn set(client: &Client, one: &OneFolder, options: FolderOptions) -> Result<(
         let ask = AskFolderOptions {
             folder: folder.key().to_owned(),
             confirm_deletes: options.confirm_deletes,
-            history_max_bytes: options.history_max,
+            history_max_bytes: options.history_max.map(Into::into),
             gitignore: options.gitignore,
             ignore_litter: options.ignore_litter,
             exclude_caches: options.exclude_caches,

@@ -51,8 +51,8 @@ pub fn back_up(
     let ask = AskDiskBackup {
         folder: known.map_or_else(|| absolute(dir), |folder| Ok(folder.key().to_owned()))?,
         to: absolute(destination)?,
-        keep_s: args.policy.keep_s,
-        max_bytes: args.policy.max_bytes,
+        keep_s: args.policy.keep_s.map(Into::into),
+        max_bytes: args.policy.max_bytes.map(Into::into),
         exclude_caches: args.exclude_caches,
         ..AskDiskBackup::default()
     };
@@ -108,8 +108,8 @@ pub fn set_policy(
         let ask = AskDiskBackup {
             folder: folder.key().to_owned(),
             to: disk.path.clone(),
-            keep_s: options.policy.keep_s,
-            max_bytes: options.policy.max_bytes,
+            keep_s: options.policy.keep_s.map(Into::into),
+            max_bytes: options.policy.max_bytes.map(Into::into),
             now: options.now,
             ..AskDiskBackup::default()
         };

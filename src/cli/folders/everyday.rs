@@ -4,8 +4,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use kith_api::folders::{
-    AskFolderWait, AskRevert, AskShareFolder, Folder, FolderAccess, FolderActivity, FolderOffer,
-    FolderRefusal, FolderStop, Folders, MemberProgress, Presence, WAIT_TIMEOUT_MS_MAX,
+    AskFolder, AskFolderWait, AskOffer, AskRevert, AskShareFolder, Folder, FolderAccess,
+    FolderActivity, FolderOffer, FolderRefusal, FolderStop, Folders, MemberProgress, Presence,
+    WAIT_TIMEOUT_MS_MAX,
 };
 use kith_api::op;
 use kith_api::shapes::HexId;
@@ -62,10 +63,12 @@ pub fn sync(flags: &Flags, args: &SyncArgs, style: TerminalStyle) -> Result<(), 
             }
             folder
         }
-        None => match begin(&client, dir, args, &devices)? {
-            Begun::Joined(folder) => folder,
-            Begun::Added(folder) => {
-                return share_new(&client, &folder, &devices, access, args.plain);
+        None => match join_offer(&client, dir, args, &devices)? {
+            Some(folder) => folder,
+            None => {
+                let folder =
+                    AskFolder { plain: args.plain, ..membership::new_folder(dir, args.mode)? };
+                return offer_new(&client, dir, folder, &devices, access);
             }
         },
     };
@@ -74,48 +77,38 @@ pub fn sync(flags: &Flags, args: &SyncArgs, style: TerminalStyle) -> Result<(), 
     )
 }
 
-/// How a directory has become a folder.
-enum Begun {
-    Joined(Folder),
-    Added(Folder),
-}
-
-/// Offers a folder that was added for these devices. If none gets the offer, it is removed again.
-pub(super) fn share_new(
+/// Has the daemon add a directory for these devices.
+pub(super) fn offer_new(
     client: &Client,
-    folder: &Folder,
+    dir: &Path,
+    folder: AskFolder,
     devices: &[Device],
     access: FolderAccess,
-    plain: bool,
 ) -> Result<(), CliError> {
-    let shared = devices.iter().map(|device| share(client, folder, device, access, plain));
-    let result = CliError::gravest(shared);
-    // An offer may stand although its result could not be printed, so the daemon is asked.
-    let is_unshared = |now: Folder| now.members.is_empty() && now.open_offers.is_empty();
-    if result.is_err() && is_unshared(naming::whole(client, folder.key())?) {
-        membership::take_back(client, folder.key())?;
-        print_note(&format!("removed {} again; its files stay", folder.name));
-    }
-    result
+    let with = devices.iter().map(|(_, id)| id.0.to_string()).collect();
+    let ask = AskOffer { folder, with, read_only: access == FolderAccess::ReadOnly };
+    let done = client.call(&op::offer_directory(&ask)).map_err(advise_plain)?;
+    // The recovery codes come first, because they cannot be shown again.
+    let offered = outcomes(&done.shared, access, accepting(access, ask.folder.gitignore));
+    print(&format!("added {}\n{offered}", sentence(&done.shared.name)))?;
+    membership::check_added(client, dir, &ask.folder)?;
+    let failed = done.failed.into_iter().map(CliError::from_daemon);
+    CliError::gravest(failed.map(|error| Err(advise_plain(error))))
 }
 
-/// Takes the offer for a directory, or else adds it.
-fn begin(
+/// Takes the offer for a directory. None if it has none, and may become a new folder.
+fn join_offer(
     client: &Client,
     dir: &Path,
     args: &SyncArgs,
     devices: &[Device],
-) -> Result<Begun, CliError> {
+) -> Result<Option<Folder>, CliError> {
     let needs_offer = devices.is_empty();
     let patience = if needs_offer { OFFER_ARRIVES_IN } else { Duration::ZERO };
     let offer = poll(patience, || offer_for(&client.call(&op::folders())?, dir))?;
     let Some(offer) = offer else {
         // Adding it would make a second folder of that name, if the offer is only late.
-        return if needs_offer || args.merge {
-            Err(no_offer(client, dir)?)
-        } else {
-            add(client, dir, args.mode).map(Begun::Added)
-        };
+        return if needs_offer || args.merge { Err(no_offer(client, dir)?) } else { Ok(None) };
     };
     let is_named = devices.iter().any(|(_, id)| *id == offer.from.id);
     let shown = in_shell(dir.display());
@@ -166,7 +159,7 @@ fn begin(
         let options = FolderOptions { confirm_deletes: Some(true), ..FolderOptions::default() };
         control::set(client, &OneFolder { folder: folder.clone(), json: false }, options)?;
     }
-    naming::whole(client, &folder).map(Begun::Joined)
+    naming::whole(client, &folder).map(Some)
 }
 
 fn offer_for(all: &Folders, dir: &Path) -> Result<Option<FolderOffer>, CliError> {
@@ -274,17 +267,6 @@ pub(super) fn has_other_members(folder: &Folder) -> bool {
     folder.members.len() > folder.replicas().count()
 }
 
-fn add(client: &Client, dir: &Path, mode: FolderMode) -> Result<Folder, CliError> {
-    membership::create(client, dir, mode)?;
-    added(client, dir)
-}
-
-pub(super) fn added(client: &Client, dir: &Path) -> Result<Folder, CliError> {
-    let folder = naming::whole(client, &absolute(dir)?)?;
-    print(&format!("added {}\n", sentence(&folder.name)))?;
-    Ok(folder)
-}
-
 /// Offers a folder. Unlike `folder share`, this never widens what a device was given before.
 pub(super) fn share(
     client: &Client,
@@ -318,21 +300,27 @@ pub(super) fn share(
         encrypted,
         plain,
     };
-    let done = client.call(&op::share_folder(&ask)).map_err(|error| {
-        match error.words().2.contains("--plain") {
-            true => error
-                .trying(format!("add --plain if it may read this folder, or use {KITH} backup")),
-            false => error,
+    let done = client.call(&op::share_folder(&ask)).map_err(advise_plain)?;
+    print(&outcomes(&done, access, accepting(access, folder.gitignore)))
+}
+
+/// The daemon's remedy names a flag of `folder share`.
+fn advise_plain(error: CliError) -> CliError {
+    match error.words().2.contains("--plain") {
+        true => {
+            error.trying(format!("add --plain if it may read this folder, or use {KITH} backup"))
         }
-    })?;
-    let accept = if encrypted {
-        ACCEPT
-    } else if folder.gitignore {
-        "sync --gitignore ~/"
-    } else {
-        "sync ~/"
-    };
-    print(&outcomes(&done, access, accept))
+        false => error,
+    }
+}
+
+/// What precedes the folder's name in the command that takes the offer.
+fn accepting(access: FolderAccess, gitignore: bool) -> &'static str {
+    match access {
+        FolderAccess::Encrypted => ACCEPT,
+        _ if gitignore => "sync --gitignore ~/",
+        _ => "sync ~/",
+    }
 }
 
 pub fn restore(flags: &Flags, args: &RestoreOrRecoverArgs) -> Result<(), CliError> {

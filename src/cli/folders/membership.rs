@@ -20,38 +20,21 @@ use crate::cli::doctor::self_test::folder_warnings;
 /// The directory that the daemon creates in every folder.
 pub const MARKER: &str = ".kith";
 
-/// Adds an existing directory, and prints only warnings.
-pub fn create(client: &Client, dir: &Path, mode: FolderMode) -> Result<FolderTickets, CliError> {
-    register_existing(client, dir, request(dir, mode)?)
-}
-
-/// The same for a backup, which may have a directory that could not be synced.
-pub fn create_for_backup(
-    client: &Client,
-    dir: &Path,
-    exclude_caches: bool,
-) -> Result<(), CliError> {
-    let ask = AskFolder { backup: true, exclude_caches, ..request(dir, FolderMode::default())? };
-    register_existing(client, dir, ask).map(drop)
-}
-
-fn register_existing(
-    client: &Client,
-    dir: &Path,
-    ask: AskFolder,
-) -> Result<FolderTickets, CliError> {
-    let ask = AskFolder { create: Some(false), ..ask };
+/// The request that adds a directory, which must exist.
+pub(super) fn new_folder(dir: &Path, mode: FolderMode) -> Result<AskFolder, CliError> {
+    let ask = AskFolder { create: Some(false), ..request(dir, mode)? };
     if is_missing(dir) {
         let what = format!("cannot use {}", ask.path);
         let remedy = "check the spelling, or create the directory first";
         return Err(CliError::new(Exit::Failed, what, "it does not exist".into(), remedy));
     }
-    register(client, dir, &ask)
+    Ok(ask)
 }
 
 pub fn add(client: &Client, dir: &Path, mode: FolderMode) -> Result<(), CliError> {
-    let added = create(client, dir, mode)?;
-    let ask = request(dir, mode)?;
+    let ask = new_folder(dir, mode)?;
+    let added = client.call(&op::add_folder(&ask))?;
+    check_added(client, dir, &ask)?;
     // Scripts read the ticket. It is a secret, so a person gets it only from `folder ticket`.
     if !TerminalStyle::of_stdout().is_for_people() {
         return print(&format!("{}\n", added.ticket));
@@ -70,7 +53,8 @@ pub fn join(
     plain: bool,
 ) -> Result<(), CliError> {
     let ask = AskFolder { ticket: Some(ticket.to_owned()), merge, plain, ..request(dir, mode)? };
-    register(client, dir, &ask)?;
+    client.call(&op::add_folder(&ask))?;
+    check_added(client, dir, &ask)?;
     let next = format!("{KITH} folders shows it");
     print(&format!("joined the folder in {}; {next}\n", sentence(&ask.path)))
 }
@@ -92,17 +76,16 @@ fn request(dir: &Path, mode: FolderMode) -> Result<AskFolder, CliError> {
     })
 }
 
-/// Adds or joins the folder. Leaves it again if the daemon has used another directory than the one that the user sees.
-fn register(client: &Client, dir: &Path, ask: &AskFolder) -> Result<FolderTickets, CliError> {
-    let added = client.call(&op::add_folder(ask))?;
+/// Leaves a new folder again if the daemon has used another directory than the one that the user sees.
+pub(super) fn check_added(client: &Client, dir: &Path, ask: &AskFolder) -> Result<(), CliError> {
     if ask.backup && whole(client, &ask.path)?.read_only_directory {
-        return Ok(added);
+        return Ok(());
     }
     if !is_missing(&dir.join(MARKER)) {
-        warn_of_directory(client, &ask.path)?;
-        return Ok(added);
+        return warn_of_directory(client, &ask.path);
     }
-    let left = take_back(client, &ask.path);
+    let left = client
+        .call(&op::leave_folder(&AskLeaveFolder { folder: ask.path.clone(), dry_run: false }));
     let remedy = match left {
         Ok(_) => "choose a directory that the daemon can see",
         Err(_) => &format!(
@@ -110,12 +93,6 @@ fn register(client: &Client, dir: &Path, ask: &AskFolder) -> Result<FolderTicket
         ),
     };
     Err(CliError::new(Exit::Failed, format!("cannot use {}", ask.path), SANDBOXED.into(), remedy))
-}
-
-/// Leaves a folder that a command has added, but cannot use.
-pub(super) fn take_back(client: &Client, folder: &str) -> Result<(), CliError> {
-    let ask = AskLeaveFolder { folder: folder.to_owned(), dry_run: false };
-    client.call(&op::leave_folder(&ask)).map(drop)
 }
 
 /// Says what will not work on the disk of a new folder, and what the directory still excludes.

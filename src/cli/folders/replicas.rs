@@ -259,8 +259,12 @@ pub fn set(
             "",
         ));
     }
-    let ask =
-        AskHostedPolicy { id: replica.id, keep_s: policy.keep_s, max_bytes: policy.max_bytes, now };
+    let ask = AskHostedPolicy {
+        id: replica.id,
+        keep_s: policy.keep_s.map(Into::into),
+        max_bytes: policy.max_bytes.map(Into::into),
+        now,
+    };
     call_and_print(client, &op::set_hosted_replica(&ask), one.json, hosted_policy).map(drop)
 }
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Subcommand};
-use kith_api::letters::{KEY_BYTES_MAX, LIMIT_MAX, RELAYS_MAX, shards};
+use kith_api::{KEY_BYTES_MAX, LIMIT_MAX, RELAYS_MAX, shards};
 use kith_mail::seal::TTL_S_MAX;
 use kith_text::amount;
 

@@ -10,8 +10,8 @@ use std::io::{IsTerminal, Read};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use kith_api::TEXT_BYTES_MAX;
 use kith_api::WAIT_MS_MAX;
-use kith_api::letters::TEXT_BYTES_MAX;
 use kith_api::shapes::{
     AskAcknowledge, AskPush, Came, Graph, HexId, Inbox, Letter, Pushed, Received,
 };

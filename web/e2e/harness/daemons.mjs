@@ -71,12 +71,17 @@ export class Daemon {
   }
 
   /** Runs a verb of the command line. */
-  ask(...verb) {
+  async ask(...verb) {
+    return (await this.run(...verb)).stdout;
+  }
+
+  /** The same, with standard error. */
+  run(...verb) {
     const flags = [verb[0], "-c", "config", "-p", this.name, ...verb.slice(1)];
     return new Promise((done, failed) => {
       execFile(NODE, flags, { cwd: this.home, env: this.#env, timeout: ANSWER_MS, maxBuffer: 64 << 20 }, (error, stdout, stderr) => {
         if (error) failed(new Error(`${this.name}: node ${verb.join(" ")}: ${stderr || error.message}`));
-        else done(stdout);
+        else done({ stdout, stderr });
       });
     });
   }

@@ -16,7 +16,6 @@ import { revertLine } from "./words";
 export type Action = (folder: Folder, changed: () => void) => unknown;
 
 const WAIT_MS = 60_000;
-const MIB = 1 << 20;
 
 export const RECEIVE_ONLY: Field = { name: "receive_only", label: "Receive only: do not send changes made here", kind: "check" };
 const CONFIRM_DELETES: Field = { name: "confirm_deletes", label: "Hold mass deletions and rewrites until they are confirmed", kind: "check" };
@@ -102,17 +101,16 @@ export const options: Action = (folder, changed) => {
     CONFIRM_DELETES,
     GITIGNORE,
     IGNORE_LITTER,
-    { name: "history_max", label: "History limit in MiB; 0 for a tenth of the disk", hint: `unchanged: ${size(folder.history.max_bytes)}`, max: 9 },
+    { name: "history_max", label: "History limit, such as 20 GiB; 0 for a tenth of the disk", hint: `unchanged: ${size(folder.history.max_bytes)}` },
   ];
   const dialog = formDialog(`Settings of ${nameOf(folder)}`, "These settings apply to this device only.", fields, "Save", async (data) => {
-    const limit = String(data.get("history_max"));
-    const cap = limit ? { history_max_bytes: Number(limit) * MIB } : {};
+    const limit = textIn(data, "history_max");
+    const cap = limit ? { history_max_bytes: limit } : {};
     const switched = SWITCHES.filter((name) => name === "confirm_deletes" || data.has(name) !== folder[name]);
     await post<FolderResult>("folders/set", { folder: folder.path, ...Object.fromEntries(switched.map((name) => [name, data.has(name)])), ...cap });
     changed();
   }, "folder settings");
   for (const name of SWITCHES) (dialog.querySelector(`[name=${name}]`) as HTMLInputElement).checked = folder[name];
-  (dialog.querySelector("[name=history_max]") as HTMLInputElement).pattern = "[0-9]*";
 };
 
 export const wait: Action = async (folder, changed) => {

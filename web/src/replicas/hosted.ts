@@ -11,7 +11,6 @@ import type { FolderOffer, HostedReplica } from "../shapes";
 import { attempt, said } from "../toast";
 import { withUnit } from "../units";
 import { byName, capitalized, count, nameOf, size, visible } from "../words";
-import { policyOf } from "./policy";
 
 const DEFAULT_KEEP_S = 90 * 86_400;
 
@@ -20,7 +19,7 @@ const policyFields = (keepS: number, maxBytes?: number | null): Field[] => [
   { name: "max", label: "Quota, such as 200 GiB", hint: "none", value: withUnit(String(maxBytes ?? ""), "bytes") },
 ];
 
-const policyIn = (data: FormData): ReturnType<typeof policyOf> => policyOf(textIn(data, "keep"), textIn(data, "max"));
+const policyIn = (data: FormData): { keep_s: string; max_bytes: string } => ({ keep_s: textIn(data, "keep"), max_bytes: textIn(data, "max") || "0" });
 
 export function acceptReplica({ id, name }: FolderOffer, changed: () => void): void {
   const fields = [directoryField("path", "Directory"), ...policyFields(DEFAULT_KEEP_S)];

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
 use kith_api::folders::LOG_LIMIT_MAX;
-use kith_text::amount::{self, AmountError};
+use kith_text::amount;
 
 use self::replicas::{RecoverArgs, RejoinArgs, ReplicaArgs, ReplicaPolicy, VerifyArgs};
 use crate::cli::base::{flags, timeout};
@@ -256,7 +256,7 @@ pub struct FolderOptions {
     #[arg(long, value_name = "BOOL")]
     pub confirm_deletes: Option<bool>,
     /// Size cap of the history, such as 5GiB; 0 selects the default, a tenth of the disk
-    #[arg(long, value_name = "SIZE", value_parser = size_or_zero)]
+    #[arg(long, value_name = "SIZE", value_parser = amount::limit_bytes)]
     pub history_max: Option<u64>,
     /// Whether .gitignore files apply too, on all devices
     #[arg(long, value_name = "BOOL")]
@@ -477,10 +477,6 @@ pub struct WaitArgs {
     pub json: bool,
 }
 
-pub fn size_or_zero(text: &str) -> Result<u64, AmountError> {
-    if text == "0" { Ok(0) } else { amount::bytes(text) }
-}
-
 pub const FOLDER: &str = "\
 If a file was changed on two devices, one version wins, and the other is kept next to it as NAME.conflict-WHO-WHEN.
 Replaced and deleted files go to the history. Files that match .kithignore (.gitignore syntax) are not synced.
@@ -494,15 +490,3 @@ Examples:
   kith folder resolve ~/notes/todo.txt --keep copy
   kith folder resolve ~/notes --keep current
   kith folder restore ~/notes --at '2h ago' --dry-run";
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_history_cap_needs_a_unit_unless_it_is_zero() {
-        assert_eq!(size_or_zero("0"), Ok(0));
-        assert_eq!(size_or_zero("5GiB"), Ok(5 << 30));
-        assert!(size_or_zero("5").is_err());
-    }
-}

@@ -5,16 +5,16 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use kith_text::amount;
 
-use super::{OneFolder, size_or_zero};
+use super::OneFolder;
 
 /// The policy of a replica on this device.
 #[derive(Args, Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReplicaPolicy {
     /// For an encrypted replica: how long old versions stay, such as 30d, 6months or 1y; at first 90d
-    #[arg(long = "keep", value_name = "DURATION", value_parser = keep)]
+    #[arg(long = "keep", value_name = "DURATION", value_parser = amount::history_seconds)]
     pub keep_s: Option<u32>,
     /// For an encrypted replica: its quota, such as 200GiB, or 0 for none
-    #[arg(long = "max", value_name = "SIZE", value_parser = size_or_zero)]
+    #[arg(long = "max", value_name = "SIZE", value_parser = amount::limit_bytes)]
     pub max_bytes: Option<u64>,
 }
 
@@ -105,16 +105,4 @@ pub struct RejoinArgs {
     /// Of several recovery codes, use only those that were printed for this folder
     #[arg(long, value_name = "NAME")]
     pub folder: Option<String>,
-}
-
-/// A unit is required, because a number that is meant as days would delete the history within seconds.
-fn keep(text: &str) -> Result<u32, String> {
-    if text.trim().parse::<f64>().is_ok() {
-        return Err("add a unit, as in 90d".into());
-    }
-    if text.split(|c: char| !c.is_alphabetic()).any(|unit| unit.eq_ignore_ascii_case("m")) {
-        return Err("m is ambiguous; write mo for months, or min for minutes".into());
-    }
-    let seconds = amount::seconds(text).map_err(|error| error.to_string())?;
-    u32::try_from(seconds as u64).map_err(|_| "that is more than 136 years".into())
 }

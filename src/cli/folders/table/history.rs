@@ -76,11 +76,11 @@ pub fn found(folders: &[(Folder, FolderVersions)], zone: &TimeZone) -> String {
             text +=
                 &format!("{} has more such files; use more of the name\n", escape(&folder.name));
         }
+        if !all.unasked.is_empty() {
+            text += &format!("{}: {}", escape(&folder.name), unasked(&all.unasked));
+        }
     }
-    let mut silent = Vec::from_iter(folders.iter().flat_map(|(_, all)| all.unasked.clone()));
-    silent.sort_by(|a, b| a.label.cmp(&b.label));
-    silent.dedup_by(|a, b| a.label == b.label);
-    text + &unasked(&silent)
+    text
 }
 
 /// `versions`: the current one if there is any, and the last earlier one.

@@ -10,7 +10,7 @@ use kith_api::shapes::{
 use kith_base::text::variant_name;
 use kith_mail::rows::LetterState;
 use kith_text::program::{KITH, PROGRAM};
-use kith_text::{escape, escape_to, quantity, size, written};
+use kith_text::{escape, escape_to, first_few, quantity, size, written};
 
 pub use self::conversations::{conversation, deleted};
 use crate::cli::base::layout::{Cell, Color, Column, Table};
@@ -90,7 +90,7 @@ pub fn sent(pushed: &Pushed, files: &[Transfer]) -> String {
     let (letter, to) = (pushed.letter.id.0.short(), recipient(&pushed.letter));
     format!(
         "{} for {to}, in message {letter}; to save it, run there: {PROGRAM} receive\n",
-        names.join(", ")
+        first_few(&names)
     )
 }
 

@@ -19,6 +19,12 @@ pub enum AmountError {
         "\"{0}\" could mean bits or bytes; write a unit such as Mbit for bits, or MB for bytes"
     )]
     BitsOrBytes(String),
+    #[error("add a unit, as in 90d")]
+    BareHistoryTime,
+    #[error("m is ambiguous; write mo for months, or min for minutes")]
+    MonthsOrMinutes,
+    #[error("that is more than 136 years")]
+    TooLong,
 }
 
 /// The names of a unit, and its value.
@@ -64,6 +70,22 @@ const RATE_UNITS: &str = "B, KB, MB, GB, KiB, MiB, GiB for bytes, and kbit, Mbit
 /// unit.
 pub fn seconds(text: &str) -> Result<f64, AmountError> {
     sum(text, &TIMES, TIME_UNITS)
+}
+
+/// Reads how long old versions stay. A misread unit would delete them, so `m` is refused.
+pub fn history_seconds(text: &str) -> Result<u32, AmountError> {
+    if text.trim().parse::<f64>().is_ok() {
+        return Err(AmountError::BareHistoryTime);
+    }
+    if text.split(|c: char| !c.is_alphabetic()).any(|unit| unit.eq_ignore_ascii_case("m")) {
+        return Err(AmountError::MonthsOrMinutes);
+    }
+    u32::try_from(seconds(text)? as u64).map_err(|_| AmountError::TooLong)
+}
+
+/// Reads a size, or 0 without a unit, which means no limit.
+pub fn limit_bytes(text: &str) -> Result<u64, AmountError> {
+    if text == "0" { Ok(0) } else { bytes(text) }
 }
 
 /// Reads a size such as `512B`, `64MiB`, `64 MB` or `1.5GiB`, and returns its bytes, rounded down. Each number needs a

@@ -89,7 +89,9 @@ pub enum QueryRefusal {
     #[error("it has no handler of that name")]
     NoHandler,
     /// The caller is not allowed.
-    #[error("it does not allow this device to run the query")]
+    #[error(
+        "it does not allow this device to run the query; its handler's allow needs the full id, or the name on a member list"
+    )]
     Denied,
     /// A rate limit is reached.
     #[error("too many queries; try again in a minute")]
