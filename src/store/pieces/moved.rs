@@ -1,9 +1,10 @@
 //! Finds sent files that were moved before their recipient had them.
 //!
 //! A move within a disk keeps a file's inode and date. The search widens from the old place, and the content is hashed
-//! again before it is served. Hidden directories and the recycle bin are left out, because a file there was deleted.
+//! again before it is served. Hidden directories and the trash are left out, because a file there was deleted.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ffi::OsStr;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -169,12 +170,14 @@ impl Iterator for Search {
                 continue;
             };
             self.looks += 1;
-            let (name, path) = (entry.file_name(), entry.path());
-            let is_bin = name.as_encoded_bytes().starts_with(b".")
-                || name.eq_ignore_ascii_case("$Recycle.Bin");
+            let path = entry.path();
             match Meta::of_path(&path) {
                 Ok(meta) if meta.is_file() => return Some((path, meta)),
-                Ok(meta) if meta.is_dir() && meta.device == self.device && !is_bin => {
+                Ok(meta)
+                    if meta.is_dir()
+                        && meta.device == self.device
+                        && !may_be_trash(&entry.file_name()) =>
+                {
                     self.below.push_back(path)
                 }
                 _ => {}
@@ -182,4 +185,9 @@ impl Iterator for Search {
         }
         None
     }
+}
+
+fn may_be_trash(directory: &OsStr) -> bool {
+    directory.as_encoded_bytes().starts_with(b".")
+        || ["Trash", "$Recycle.Bin"].iter().any(|name| directory.eq_ignore_ascii_case(name))
 }

@@ -29,6 +29,11 @@ fn a_wrong_guess_gets_the_right_line() {
         ("ignore a b", "folder exclude a b"),
         ("promote desk", "members promote desk"),
         ("event deploy $1;x", "shout --topic deploy '$1;x'"),
+        ("send desk --text hello", "msg desk hello"),
+        ("backup ls latest", "folder ls FOLDER"),
+        ("restore latest --target copy", "restore FOLDER --to copy"),
+        ("backup stats nas", "backup"),
+        ("unsync notes", "folder leave notes --dry-run"),
         ("force-leave desk", "remove --help"),
     ] {
         assert!(

@@ -80,7 +80,10 @@ fn a_file_that_is_trashed_edited_public_or_received_is_not_followed() {
     let (public, received) = (play.share_with("public", None), play.send("received"));
     play.record(&public, None);
     play.record(&received, Some(DeliveryOutcome::Received));
-    play.rename("trashed", ".Trash/trashed");
+    play.file("binned", b"binned");
+    let binned = play.send("binned");
+    play.rename("trashed", ".Trash-1000/trashed");
+    play.rename("binned", "share/Trash/files/binned");
     for name in ["edited", "public", "received"] {
         play.rename(name, &format!("elsewhere/{name}"));
     }
@@ -88,7 +91,7 @@ fn a_file_that_is_trashed_edited_public_or_received_is_not_followed() {
     let date = play.path("elsewhere/edited").metadata().unwrap().modified().unwrap();
     let path = play.file("elsewhere/edited", b"EDITED");
     fs::File::open(path).unwrap().set_modified(date).unwrap();
-    for file in [edited, public, received, trashed] {
+    for file in [binned, edited, public, received, trashed] {
         assert!(!play.is_served(&file), "{}", file.name);
         assert!(piece(&play.store, &file, 0).is_err(), "{}", file.name);
     }
