@@ -31,7 +31,13 @@ fn mistaken_commands_lead_to_the_right_one_and_leave_no_folder() {
         let done = desk.node().ask(&command);
         assert!(done.code == Some(1) && done.stderr.contains(hint), "{done:?}");
         assert!(list(&desk.node().json("folders")["folders"]).is_empty(), "{command:?}");
+        assert!(!desk.at("notes/.kith").exists(), "{command:?}");
     }
+    // The history of an earlier folder stays.
+    desk.add(&[]);
+    desk.node().tell(&["folder", "leave", "notes"]);
+    assert_eq!(desk.node().ask(&["backup", "notes", "nas"]).code, Some(1));
+    assert!(desk.at("notes/.kith").exists());
     desk.add(&[]);
     assert!(desk.node().ask(&["status", "notes"]).stderr.contains("folder status notes"));
     assert!(desk.node().ask(&["invite", "--reusable"]).stderr.contains("invite --uses 10"));

@@ -87,7 +87,7 @@ fn a_send_that_fails_shares_nothing() {
     fs::write(path(&laptop, "new.txt"), "2").unwrap();
     std::os::unix::fs::symlink("new.txt", path(&laptop, "link")).unwrap();
     let sent = laptop.ask(&["send", "earlier.txt", "link", "new.txt", "--to", "desk"]);
-    assert!(sent.code == Some(1) && !sent.stderr.contains("stays shared"), "{sent:?}");
+    assert!(sent.code == Some(1) && sent.stderr.contains("no file was sent"), "{sent:?}");
     wait_until("only the earlier file", || {
         let listed = laptop.tell(&["pieces"]);
         listed.contains("earlier.txt") && !listed.contains("new.txt")

@@ -26,6 +26,7 @@ use crate::messages::routes::send_message;
 use crate::messages::shapes::Pushed;
 use crate::messages::shapes::requests::AskPush;
 
+const NONE_SENT: &str = "send all again when that is mended, because no file was sent";
 const NOTHING_SENT: &str = "nothing was sent";
 
 operations! {
@@ -89,7 +90,7 @@ async fn send(context: &ApiContext, ask: AskSend) -> Result<SentFiles, Failure> 
     let is_replica = check_replica(context, Some(to), ask.plain).await?;
     let mut sending = Sending { context, to, unsent: VecDeque::new() };
     let sent = async {
-        sending.share_all(paths).await?;
+        sending.share_all(paths).await.map_err(|failure| failure.also_trying(NONE_SENT))?;
         if let Some(file) = sending.unsent.iter().find(|file| is_replica && is_public(file)) {
             let why =
                 format!("{} is public, and an encrypted replica gets no public files", file.name);

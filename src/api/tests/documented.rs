@@ -222,7 +222,10 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/query", json!({"name": "load"})),
         ("/api/v1/send", json!({"to": "bob", "paths": ["/tmp/x"]})),
         ("/api/v1/folders/resolve-all", json!({"paths": ["/srv/notes/todo.txt"], "keep": "copy"})),
-        ("/api/v1/folders/offer", json!({"folder": {"path": "/srv/notes"}, "with": ["bob"]})),
+        (
+            "/api/v1/folders/offer",
+            json!({"folder": {"path": "/srv/link-to-notes"}, "with": ["bob"]}),
+        ),
         ("/api/v1/share", json!({"path": "/tmp/x"})),
         ("/api/v1/get", json!({"ticket": samples::file(10).to_string()})),
         (

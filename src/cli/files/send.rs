@@ -209,12 +209,17 @@ fn tell_of_arrival(
     }
     let Some(name) = files.first().map(table::other_end) else { return verdict(&files, is_list) };
     check_none_failed(&files, is_list)?;
-    print(&match files.iter().find(|file| !file.held && file.state != DeliveryState::Received) {
+    let mut awaited =
+        files.iter().filter(|file| !file.held && file.state != DeliveryState::Received);
+    print(&match awaited.next() {
         None if is_list => format!("{name} has the files, and no longer needs this device\n"),
         None => format!("{name} has the files; this device may be switched off\n"),
         Some(file) => format!(
-            "{}: {}\nkeep this device online and the files in place until {name} has them; see {KITH} transfers\n",
-            words::sentence(&file.name),
+            "{}: {}\nkeep this device online and the files unchanged until {name} has them; see {KITH} transfers\n",
+            match awaited.count() {
+                0 => words::sentence(&file.name),
+                more => format!("{} and {more} more", words::sentence(&file.name)),
+            },
             table::delivery_state(file)
         ),
     })

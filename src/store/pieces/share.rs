@@ -43,7 +43,7 @@ pub enum ShareError {
     #[error("{} is not an absolute path", .0.display())]
     Relative(PathBuf),
     /// The path itself is a link.
-    #[error("{} is a symbolic link; share its target (for a directory, add a trailing /)", .0.display())]
+    #[error("{} is a symbolic link; name its target (for a directory, add a trailing /)", .0.display())]
     Link(PathBuf),
     /// A device, pipe or socket.
     #[error("{} is neither a file nor a directory", .0.display())]

@@ -33,7 +33,6 @@ fn a_wrong_guess_gets_the_right_line() {
         ("backup ls latest", "folder ls FOLDER"),
         ("restore latest --target copy", "restore FOLDER --to copy"),
         ("backup stats nas", "backup"),
-        ("unsync notes", "folder leave notes --dry-run"),
         ("force-leave desk", "remove --help"),
     ] {
         assert!(

@@ -85,7 +85,7 @@ fn what_cannot_be_shared_is_left_out_and_said() {
 
     symlink(play.path("d/good"), play.path("pointer")).unwrap();
     let share = |path: &Path| play.store.share(path, &always).unwrap_err().to_string();
-    assert!(share(&play.path("pointer")).contains("share its target"));
+    assert!(share(&play.path("pointer")).contains("name its target"));
     assert!(share(Path::new("relative")).contains("absolute"));
     assert!(share(&play.path("missing")).contains("missing"));
     assert!(share(Path::new("/dev/null")).contains("neither a file nor a directory"));
