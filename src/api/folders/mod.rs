@@ -69,7 +69,7 @@ pub use self::lookup::{FolderLookupError, find};
 pub use self::matching::{AskLookup, PathMatches, PathsFound};
 pub use self::membership::{AskFolder, AskLeaveFolder, FolderTickets, LeftFolder};
 pub use self::notices::FolderNotice;
-pub use self::offering::{AskOffer, DirectoryOffered};
+pub use self::offering::{AskOfferDirectory, DirectoryOffered};
 pub use self::offers::{
     AcceptedFolder, AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, FolderOffer, OfferedSize,
 };

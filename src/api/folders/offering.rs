@@ -23,7 +23,7 @@ operations! {
     /// Adds a directory as a folder, and offers it to devices
     ///
     /// If no device gets the offer, the folder is removed again. The daemon finishes even if the client goes away.
-    offer_directory: post "/api/v1/folders/offer" (AskOffer) -> DirectoryOffered, patient;
+    offer_directory: post "/api/v1/folders/offer" (AskOfferDirectory) -> DirectoryOffered, patient;
         [tag = "files"] 200 "at least one device gets the offer", 404 "there is no such node", 409 "it was refused";
 }
 
@@ -31,7 +31,7 @@ operations! {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-pub struct AskOffer {
+pub struct AskOfferDirectory {
     /// The new folder, without a ticket. Its directory must exist. With `backup`, the devices become encrypted replicas. With `plain`, they may be
     /// encrypted replicas of other folders.
     pub folder: AskFolder,
@@ -55,13 +55,13 @@ pub struct DirectoryOffered {
 
 async fn offer_directory(
     context: web::Data<ApiContext>,
-    body: web::Json<AskOffer>,
+    body: web::Json<AskOfferDirectory>,
 ) -> Answer<DirectoryOffered> {
     answer(to_its_end(async move { offer(&context, body.into_inner()).await }).await?)
 }
 
-async fn offer(context: &ApiContext, ask: AskOffer) -> Result<DirectoryOffered, Failure> {
-    let AskOffer { folder, with, read_only } = ask;
+async fn offer(context: &ApiContext, ask: AskOfferDirectory) -> Result<DirectoryOffered, Failure> {
+    let AskOfferDirectory { folder, with, read_only } = ask;
     if folder.ticket.is_some() {
         return Err(Failure::usage("a folder with a ticket is not new", "leave out the ticket"));
     }

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use kith_api::folders::{
-    AskFolder, AskFolderWait, AskOffer, AskRevert, AskShareFolder, Folder, FolderAccess,
+    AskFolder, AskFolderWait, AskOfferDirectory, AskRevert, AskShareFolder, Folder, FolderAccess,
     FolderActivity, FolderOffer, FolderRefusal, FolderStop, Folders, MemberProgress, Presence,
     WAIT_TIMEOUT_MS_MAX,
 };
@@ -86,7 +86,7 @@ pub(super) fn offer_new(
     access: FolderAccess,
 ) -> Result<(), CliError> {
     let with = devices.iter().map(|(_, id)| id.0.to_string()).collect();
-    let ask = AskOffer { folder, with, read_only: access == FolderAccess::ReadOnly };
+    let ask = AskOfferDirectory { folder, with, read_only: access == FolderAccess::ReadOnly };
     let done = client.call(&op::offer_directory(&ask)).map_err(advise_plain)?;
     // The recovery codes come first, because they cannot be shown again.
     let offered = outcomes(&done.shared, access, accepting(access, ask.folder.gitignore));

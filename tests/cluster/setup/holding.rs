@@ -158,7 +158,7 @@ fn past_the_limit_both_sides_say_that_a_file_waits_and_its_loss_is_reported() {
     );
     laptop.wait_for(&["transfers"], "exceeds the holding_limit of desk");
     desk.wait_for(&["receive", "--list"], "exceeds the holding_limit of this device");
-    fs::rename(laptop.path("invoice"), laptop.path("paid")).unwrap();
+    fs::remove_dir_all(laptop.path("invoice")).unwrap();
     laptop.ok(&["send", "contract/scan.pdf", "--to", "desk"]);
     laptop.wait_until_held(1);
     let done = desk.run(&["receive"]);
