@@ -188,6 +188,7 @@ test("an encrypted replica is added, accepted, verified, unshared and removed", 
   await host.page.click("dialog [type=submit]");
   await host.tab("folders");
   await host.page.click('[data-hosted]:has-text("keeps 90 d") .options');
+  host.allow(/status of 400/);
   await host.page.fill("dialog [name=keep]", "6m");
   await host.page.click("dialog [type=submit]");
   await host.page.waitForSelector('dialog [role=alert]:has-text("m is ambiguous")');
