@@ -1,8 +1,8 @@
 //! The part of the interface of `x25519-dalek` that `sphinx-packet` and `hpke` use, on aws-lc.
 //!
-//! A message over three relays takes 19 key agreements, and neither library lets its caller choose who computes them.
-//! aws-lc, which TLS uses too, needs less than half the time. The results are the same, so the `[patch]` can be removed
-//! without any other change.
+//! A message over three relays takes 19 key agreements, and neither library lets its caller choose
+//! who computes them. aws-lc, which TLS uses too, needs less than half the time. The results are
+//! the same, so the `[patch]` can be removed without any other change.
 
 use std::sync::Arc;
 

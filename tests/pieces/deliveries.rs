@@ -88,6 +88,7 @@ fn a_send_that_fails_shares_nothing() {
     std::os::unix::fs::symlink("new.txt", path(&laptop, "link")).unwrap();
     let sent = laptop.ask(&["send", "earlier.txt", "link", "new.txt", "--to", "desk"]);
     assert!(sent.code == Some(1) && sent.stderr.contains("no file was sent"), "{sent:?}");
+    assert!(!sent.stderr.contains("stays shared"), "{sent:?}");
     wait_until("only the earlier file", || {
         let listed = laptop.tell(&["pieces"]);
         listed.contains("earlier.txt") && !listed.contains("new.txt")

@@ -130,7 +130,7 @@ impl Exchange {
         }
     }
 
-    /// Delays the next plan in proportion to the work that has taken from `begun` until now.
+    /// Delays the next plan in proportion to the time since `begun`.
     fn pause_plans(&mut self, begun: Time) {
         let now = self.now();
         self.holder.next_plan = now + PLAN_PAUSE_MAX.min(now.since(begun) * PLAN_PAUSE_FACTOR);

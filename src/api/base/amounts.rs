@@ -1,4 +1,5 @@
-//! Sizes and durations in requests. A client passes on what a person has typed, and needs no parser.
+//! Sizes and durations in requests. A client passes on what a person has typed, and needs no
+//! parser.
 
 use kith_text::amount::{self, AmountError};
 use serde::{Deserialize, Serialize};

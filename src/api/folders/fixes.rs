@@ -150,7 +150,8 @@ pub(super) fn includes(folder: &Folder, paths: &[String], verb: &str) -> Vec<Fol
     fixes.collect()
 }
 
-/// The command that restores a path as it was at a time. The time is exact, and means the same in every time zone.
+/// The command that restores a path as it was at a time. The time is exact, and means the same in
+/// every time zone.
 pub fn restore_command(path: &str, at_ms: u64) -> String {
     let time = i64::try_from(at_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     let time = time.unwrap_or(Timestamp::MAX);

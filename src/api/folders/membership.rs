@@ -208,7 +208,8 @@ async fn leave_folder(
     let mut is_late = false;
     if dry_run {
         match timeout(PREVIEW_SCAN_TIMEOUT, scanned(&context, &folder)).await {
-            // A folder that cannot be scanned is paused or has stopped, which is a consequence of its own.
+            // A folder that cannot be scanned is paused or has stopped, which is a consequence of
+            // its own.
             Ok(scan) => drop(scan?),
             Err(_elapsed) => is_late = true,
         }

@@ -22,7 +22,8 @@ use crate::base::operation::operations;
 operations! {
     /// Adds a directory as a folder, and offers it to devices
     ///
-    /// If no device gets the offer, the folder is removed again. The daemon finishes even if the client goes away.
+    /// If no device gets the offer, the folder is removed again. The daemon finishes even if the
+    /// client goes away.
     offer_directory: post "/api/v1/folders/offer" (AskOfferDirectory) -> DirectoryOffered, patient;
         [tag = "files"] 200 "at least one device gets the offer", 404 "there is no such node", 409 "it was refused";
 }
@@ -32,8 +33,8 @@ operations! {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AskOfferDirectory {
-    /// The new folder, without a ticket. Its directory must exist. With `backup`, the devices become encrypted replicas. With `plain`, they may be
-    /// encrypted replicas of other folders.
+    /// The new folder, without a ticket. Its directory must exist. With `backup`, the devices
+    /// become encrypted replicas. With `plain`, they may be encrypted replicas of other folders.
     pub folder: AskFolder,
     /// The devices, by name or id.
     pub with: Vec<String>,
@@ -73,7 +74,7 @@ async fn offer(context: &ApiContext, ask: AskOfferDirectory) -> Result<Directory
     let (mut shared, mut failures) = (None::<FolderShared>, Vec::new());
     // One at a time, because a refusal for one device must not lose the recovery code of another.
     for node in nodes {
-        match (request.run(&[node.to_string()]).await, &mut shared) {
+        match (request.run_for(vec![node]).await, &mut shared) {
             (Ok(done), Some(shared)) => shared.nodes.extend(done.nodes),
             (Ok(done), None) => shared = Some(done),
             (Err(failure), _) => failures.push(failure),
@@ -90,7 +91,8 @@ async fn offer(context: &ApiContext, ask: AskOfferDirectory) -> Result<Directory
 
 /// A folder that this request has added.
 struct NewFolder {
-    /// What names it in requests. The path that the client has sent could also name a folder around it.
+    /// What names it in requests. The path that the client has sent could also name a folder around
+    /// it.
     key: String,
     /// kith's own directory in it, unless that was there before.
     own_directory: Option<PathBuf>,

@@ -237,10 +237,13 @@ pub(super) struct Request<'a> {
 }
 
 impl Request<'_> {
+    async fn run(&self, with: &[String]) -> Result<FolderShared, Failure> {
+        self.run_for(checked_nodes(self.context, with).await?).await
+    }
+
     /// Checks the request for all nodes, then changes the member list, and then the offers.
-    pub async fn run(&self, with: &[String]) -> Result<FolderShared, Failure> {
+    pub async fn run_for(&self, nodes: Vec<NodeId>) -> Result<FolderShared, Failure> {
         let context = self.context;
-        let nodes = checked_nodes(context, with).await?;
         let folder = expand_home(self.folder)?.into();
         let message = PlanSharing { folder, nodes: nodes.clone(), grant: self.grant };
         let planned = context.ask_patiently(message);

@@ -76,7 +76,8 @@ fn request(dir: &Path, mode: FolderMode) -> Result<AskFolder, CliError> {
     })
 }
 
-/// Leaves a new folder again if the daemon has used another directory than the one that the user sees.
+/// Leaves a new folder again if the daemon has used another directory than the one that the user
+/// sees.
 pub(super) fn check_added(client: &Client, dir: &Path, ask: &AskFolder) -> Result<(), CliError> {
     if ask.backup && whole(client, &ask.path)?.read_only_directory {
         return Ok(());

@@ -1,4 +1,5 @@
-//! What counts as a problem of a folder, and how it is described. The table in `kith_health` has the rest.
+//! What counts as a problem of a folder, and how it is described. The table in `kith_health` has
+//! the rest.
 
 use std::fmt;
 

@@ -1,4 +1,5 @@
-//! The fixes in the [table of problems](super::table). The API fills in the folder, and leaves out those that cannot work.
+//! The fixes in the [table of problems](super::table). The API fills in the folder, and leaves out
+//! those that cannot work.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -9,8 +10,8 @@ pub struct Fix {
     pub action: FixAction,
     /// What it achieves, such as `undo it`.
     pub effect: &'static str,
-    /// The command without the program. The word `FOLDER` stands for the folder here, `NAME` for its name on other
-    /// devices, and `DISK` for the directory of the backup.
+    /// The command without the program. The word `FOLDER` stands for the folder here, `NAME` for
+    /// its name on other devices, and `DISK` for the directory of the backup.
     pub command: &'static str,
     pub condition: Option<FixCondition>,
     /// Whether it deletes or overwrites data.

@@ -7,8 +7,8 @@
 //! };
 //! ```
 //!
-//! An actor raises a kind without braces through its `Alarms`. A [`FolderProblem`] is detected and worded in
-//! `kith_folders::problem`, and the compiler insists on its case here.
+//! An actor raises a kind without braces through its `Alarms`. A [`FolderProblem`] is detected and
+//! worded in `kith_folders::problem`, and the compiler insists on its case here.
 
 use kith_folders::problem::FolderProblem::{self, *};
 use kith_folders::replica::protocol::Denial;

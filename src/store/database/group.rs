@@ -67,7 +67,8 @@ mod tests {
 
     use super::*;
 
-    /// Writes 1, 2 and 3 while 0 is being committed. Returns each commit, and the number of failed writes.
+    /// Writes 1, 2 and 3 while 0 is being committed. Returns each commit, and the number of failed
+    /// writes.
     fn commits(failing: usize) -> (Vec<Vec<u8>>, usize) {
         let (group, commits) = (&GroupCommit::new(), &Mutex::new(Vec::new()));
         let commit = move |changes: &[&u8]| {

@@ -1,6 +1,6 @@
 //! Removes files from the list, even while they are read.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::PathBuf;
@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use kith_mesh::NodeId;
 use kith_os::Meta;
-use kith_pieces::deliveries::DeliveryDirection;
 use kith_pieces::{Audience, FileId};
 
 use super::place::Place;
@@ -92,15 +91,13 @@ impl PieceStore {
         let _adding = self.0.adding.lock();
         spent.retain(|(file, item)| self.item(file).is_some_and(|now| Arc::ptr_eq(&now, item)));
         let files = Vec::from_iter(spent.into_iter().map(|(file, _)| file));
-        self.drop_rows(&files).map(|()| files)
+        self.unlist_all(&files).map(|()| files)
     }
 
-    /// Undoes the shares of a send that has failed. The recipient keeps the files that it was sent before.
+    /// Undoes the shares of a send that has failed. The recipient keeps the files that it was sent
+    /// before.
     pub fn take_back(&self, files: &[FileId], from: NodeId) -> Result<(), DbError> {
-        let keys = self.deliveries().into_keys();
-        let sent =
-            keys.filter(|key| key.direction == DeliveryDirection::Outgoing && key.peer == from);
-        let sent = BTreeSet::from_iter(sent.map(|key| key.file));
+        let sent = self.sent_files(|key, _| key.peer == from);
         let _adding = self.0.adding.lock();
         let mut unlisted = Vec::new();
         for file in files.iter().filter(|file| !sent.contains(file)) {
@@ -110,14 +107,14 @@ impl PieceStore {
             if row.kind == FileOrigin::Shared && row.audience == Audience::NOBODY {
                 unlisted.push(*file);
             } else if row != item.row {
-                self.0.catalog.put_row(file, &row)?;
-                self.put_item(*file, Item::new(row));
+                self.replace_row(file, row)?;
             }
         }
-        self.drop_rows(&unlisted)
+        self.unlist_all(&unlisted)
     }
 
-    fn drop_rows(&self, files: &[FileId]) -> Result<(), DbError> {
+    /// If that fails, the files stay known.
+    fn unlist_all(&self, files: &[FileId]) -> Result<(), DbError> {
         if !files.is_empty() {
             self.0.catalog.remove(files)?;
         }

@@ -387,6 +387,13 @@ impl PieceStore {
         self.0.items.write().insert(file, item);
     }
 
+    /// Changes the row of a listed file, on disk and then in memory.
+    fn replace_row(&self, file: &FileId, row: Row) -> Result<(), DbError> {
+        self.0.catalog.put_row(file, &row)?;
+        self.put_item(*file, Item::new(row));
+        Ok(())
+    }
+
     fn take_item(&self, file: &FileId) -> Option<Arc<Item>> {
         let item = self.0.items.write().remove(file);
         self.forget_cached(file);

@@ -1,7 +1,8 @@
 //! Finds sent files that were moved before their recipient had them.
 //!
-//! A move within a disk keeps a file's inode and date. The search widens from the old place, and the content is hashed
-//! again before it is served. Hidden directories and the trash are left out, because a file there was deleted.
+//! A move within a disk keeps a file's inode and date. The search widens from the old place, and
+//! the content is hashed again before it is served. Hidden directories and the trash are left out,
+//! because a file there was deleted.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ffi::OsStr;
@@ -12,7 +13,6 @@ use std::sync::atomic::Ordering;
 
 use kith_os::Meta;
 use kith_pieces::FileId;
-use kith_pieces::deliveries::DeliveryDirection;
 
 use super::hash::Progress;
 use super::place::{LastingStamp, Place, Stamp};
@@ -41,14 +41,14 @@ impl Missing {
 }
 
 impl PieceStore {
-    /// Lists a file at its new place, if it was sent and then moved. Files are often moved together, so this looks for
-    /// all that are missing, and for each of them once.
+    /// Lists a file at its new place, if it was sent and then moved. Files are often moved
+    /// together, so this looks for all that are missing, and for each of them once.
     pub(super) fn follow_move(&self, file: &FileId, progress: Progress) -> Result<(), DbError> {
         if self.missing(file)?.is_none() {
             return Ok(());
         }
         let _one_at_a_time = self.0.searching.lock();
-        let awaited = self.awaited();
+        let awaited = self.sent_files(|_, record| record.is_open());
         if !awaited.contains(file) {
             return Ok(());
         }
@@ -76,16 +76,8 @@ impl PieceStore {
         Ok(())
     }
 
-    /// The files that a recipient has yet to receive.
-    fn awaited(&self) -> BTreeSet<FileId> {
-        let deliveries = self.0.deliveries.lock();
-        let open = deliveries.iter().filter(|(key, record)| {
-            key.direction == DeliveryDirection::Outgoing && record.is_open()
-        });
-        open.map(|(key, _)| key.file).collect()
-    }
-
-    /// None if the file is in its place, or is not to be sought. A public file is not, because moving it ends the share.
+    /// None if the file is in its place, or is not to be sought. A public file is not, because
+    /// moving it ends the share.
     fn missing(&self, file: &FileId) -> Result<Option<(LastingStamp, Missing)>, DbError> {
         let is_missing = |item: &Arc<Item>| {
             item.whole()
@@ -105,9 +97,7 @@ impl PieceStore {
         let _adding = self.0.adding.lock();
         // During the search, the file may have been forgotten or shared again.
         if self.item(file).is_some_and(|now| now.row == item.row) {
-            let row = item.row.clone().at(root);
-            self.0.catalog.put_row(file, &row)?;
-            self.put_item(*file, Item::new(row));
+            self.replace_row(file, item.row.clone().at(root))?;
             log::info!("the sent file {} has moved to {}", file.short(), root.display());
         }
         Ok(())

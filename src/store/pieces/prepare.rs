@@ -325,8 +325,7 @@ impl PieceStore {
                     row.attributes = attributes;
                 }
                 if row != old.row {
-                    self.0.catalog.put_row(file, &row)?;
-                    self.put_item(*file, Item::new(row));
+                    self.replace_row(file, row)?;
                 }
                 return Err(PrepareError::Unfinished(root));
             }
