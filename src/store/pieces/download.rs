@@ -124,6 +124,9 @@ pub(super) struct Gate {
 #[derive(Debug)]
 struct Handle {
     file: File,
+    /// Held during a write. The kernel admits one writer to a file too, but the others spin there,
+    /// on the cores that the transfer needs.
+    writing: Mutex<()>,
     /// Whether the file was written to since the last sync.
     dirty: AtomicBool,
     /// The value of [`Download::uses`] at the last use of this file.
@@ -448,8 +451,8 @@ impl Download {
                     None if handles.len() >= HANDLES_MAX => None,
                     None => {
                         let file = gate.place.open(path, Open::Write).map_err(failed)?;
-                        let (dirty, used) = Default::default();
-                        let handle = Arc::new(Handle { file, dirty, used });
+                        let (writing, dirty, used) = Default::default();
+                        let handle = Arc::new(Handle { file, writing, dirty, used });
                         handles.insert(entry, Arc::clone(&handle));
                         Some(handle)
                     }
@@ -466,6 +469,7 @@ impl Download {
                 continue;
             };
             handle.used.store(self.uses.fetch_add(1, Ordering::Relaxed) + 1, Ordering::Relaxed);
+            let _one_writer = write.then(|| handle.writing.lock());
             let result = run(&handle.file);
             if write {
                 handle.dirty.store(true, Ordering::Release);
@@ -574,8 +578,7 @@ impl Download {
 
 /// Writes bytes, but skips zeros if this part of the file is a hole. So a disk image that is mostly empty stays small.
 fn write(file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
-    let zeros = || bytes.iter().all(|byte| *byte == 0);
-    if is_hole(file, offset, bytes.len()) && zeros() {
+    if bytes.iter().all(|byte| *byte == 0) && is_hole(file, offset, bytes.len()) {
         return Ok(());
     }
     file.write_at(bytes, offset)

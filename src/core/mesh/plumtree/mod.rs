@@ -260,7 +260,10 @@ impl Plumtree {
     pub(super) fn duplicate_received(&mut self, now: Time, record: &Record, from: &NodeId) {
         self.counts.duplicates += 1;
         self.neighbor_has(&BroadcastId::of(record), from);
-        if self.flood.is_some() {
+        // The neighbors of a lost node report it at the same time, each over its own bypasses. Each
+        // report finds another link superfluous, and pruning them all would open the gap again.
+        let reports_loss = record.links().is_some_and(|state| !state.lost.is_empty());
+        if self.flood.is_some() || reports_loss {
             return;
         }
         let Some((first, at)) = self.receipts.other_sender(record, from, &self.neighbors) else {

@@ -7,7 +7,8 @@ use crate::tests::ThinDisk;
 /// Makes the next sync fail by replacing a written file with a device that cannot be synced.
 fn break_sync(download: &Download) {
     let file = std::fs::File::options().read(true).write(true).open("/dev/null").unwrap().into();
-    let handle = Handle { file, dirty: AtomicBool::new(true), used: AtomicU64::new(0) };
+    let (writing, used) = Default::default();
+    let handle = Handle { file, writing, dirty: AtomicBool::new(true), used };
     download.handles.lock().insert(0, Arc::new(handle));
 }
 
