@@ -41,7 +41,7 @@ pub use self::base::access::Token;
 pub use self::base::amounts::Amount;
 pub use self::base::answers::WAIT_MS_MAX;
 pub use self::base::context::{DaemonInfo, Drain, RestartCheck};
-pub use self::base::{failure, join_info, operation, proof, resolve_node};
+pub use self::base::{failure, join_info, operation, proof, resolve_node, times};
 pub use self::devices::commands::{NO_REPLY, SHOUT_BYTES_MAX};
 pub use self::devices::{export, path, query, tags};
 pub use self::files::{attachments, pieces, resolve_file, send, tickets};

@@ -224,6 +224,8 @@ fn with_confirm_deletes_a_mass_change_waits_for_revert_or_confirm() {
 
     desk.sh("rm notes/docs/1?");
     desk.until_held("mass_change");
+    assert!(desk.folder(&["confirm", "notes", "--dry-run"]).contains("it deletes 10 paths there"));
+    assert_eq!(nas.files(), files);
     assert_eq!(desk.folder_json(&["confirm", "notes"])["count"], 10);
     assert_eq!(converge(&[&desk, &nas]).len(), 9);
 }

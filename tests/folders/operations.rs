@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use kith_api::folders::SWITCHES;
+
 use crate::folders::browsing::on_demand;
 use crate::folders::machine::{column, list, running};
 
@@ -52,4 +54,35 @@ fn mistaken_commands_lead_to_the_right_one_and_leave_no_folder() {
         column(&notices[0]["fixes"], "effect"),
         ["use its new location", "remove it from kith"]
     );
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn every_switch_is_set_by_its_flag_and_lasts() {
+    let [mut desk] = running(["desk"]);
+    desk.write("thesis", "one");
+    desk.add(&[]);
+    for value in [true, false] {
+        for switch in SWITCHES {
+            desk.folder(&["set", "notes", &format!("--{}={value}", switch.flag())]);
+        }
+        desk.stop();
+        desk.start();
+        let options = desk.folder_json(&["set", "notes"]);
+        assert!(SWITCHES.iter().all(|switch| options[switch.name] == value), "{options}");
+    }
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_preview_of_syncing_names_what_stays_here_and_adds_no_folder() {
+    let [desk] = running(["desk"]);
+    for (path, content) in [("thesis", "one"), (".gitignore", ".env"), (".env", "secret")] {
+        desk.write(path, content);
+    }
+    let preview = desk.node().tell(&["sync", "notes", "--gitignore", "--dry-run"]);
+    assert!(preview.starts_with("would send 2 files (7 B)\n"), "{preview}");
+    assert!(preview.contains("6 B  .env: "), "{preview}");
+    assert!(list(&desk.node().json("folders")["folders"]).is_empty());
+    assert!(!desk.at("notes/.kith").exists());
 }

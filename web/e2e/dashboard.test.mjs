@@ -49,7 +49,7 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     await inspect(visit, `dashboard-${screen}`);
     assert.match(await problem.locator(".remedy").textContent(), /mount/i);
     await problem.locator(".destructive[data-fix=confirm]:last-child").click();
-    await page.click('dialog:has-text("Delete on all devices") [name=no]');
+    await page.click('dialog:has-text("deletes its files on all devices") [name=no]');
     await problem.locator("[data-fix=view]").click();
     await page.waitForSelector(`[data-folder="${mine}"] .members :text-is("bob: online")`);
     await page.goBack();

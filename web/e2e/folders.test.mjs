@@ -1,7 +1,7 @@
 // A folder that stays the same on two machines, as the page shows it; and settings that change while the daemon runs.
 
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { inspect } from "./harness/inspect.mjs";
@@ -83,7 +83,7 @@ async function question(page, button) {
   return words.toLowerCase();
 }
 
-test("the command and the page name the same consequences of leaving and of reverting", world.page({}, async (visit, t, five) => {
+test("the command and the page name the same consequences of each operation", world.page({}, async (visit, t, five) => {
   const { page } = visit;
   const { alice, bob } = five;
   const [thesis, copy, manual, original] = ["thesis", "thesis-of-bob", "manual", "manual-of-bob"].map((name) => join(five.home, name));
@@ -102,10 +102,28 @@ test("the command and the page name the same consequences of leaving and of reve
   await leaving.locator(".opener").click();
   assert.ok((await question(page, leaving.locator(".leave"))).includes(consequence));
 
-  const { count, changes } = await alice.json("folder", "revert", manual, "--dry-run");
-  assert.deepEqual([count, changes.map(({ path }) => path)], [1, ["notes.txt"]]);
+  /** Each line of the command's preview is in the page's text, and one of them is the expected one. */
+  async function agree(command, text, expected) {
+    const lines = (await alice.ask(...command, "--dry-run")).toLowerCase().split("\n").filter((line) => /^\S/.test(line));
+    assert.ok(lines.some((line) => line.includes(expected)), `${lines}`);
+    for (const line of lines) assert.ok(text.includes(line), `"${text}" lacks "${line}"`);
+  }
   const reverting = page.locator(`[data-folder="${manual}"] [data-fix=revert]`).first();
-  assert.match(await question(page, reverting), /1 local change, including the edits to notes\.txt\./);
+  await agree(["folder", "revert", manual], await question(page, reverting), "1 local change, including the edits to notes.txt");
+  await leaving.locator(".opener").click();
+  await agree(["folder", "purge", thesis], await question(page, leaving.locator(".purge")), "cannot be undone");
+  for (const [opener, command, expected] of [[".share", "sync", "would send 1 file"], [".back-up", "backup", "would back up 1 file"]]) {
+    await leaving.locator(opener).first().click();
+    await page.click("dialog .preview");
+    await agree([command, thesis], (await page.textContent("dialog .result:has(.peer)")).toLowerCase(), expected);
+    for (let open = 2; open > 0; open -= 1) await page.locator("dialog .dismiss").nth(open - 1).click();
+  }
+
+  renameSync(thesis, `${thesis} moved`);
+  await alice.run("folder", "rescan", "thesis");
+  const confirming = leaving.locator("[data-fix=confirm]").first();
+  await agree(["folder", "confirm", "thesis"], await question(page, confirming), "deletes its files on all devices");
+  renameSync(`${thesis} moved`, thesis);
 
   assert.ok(existsSync(join(manual, "notes.txt")), "a preview changes nothing");
   for (const directory of [thesis, manual]) await alice.ask("folder", "leave", directory);

@@ -123,6 +123,7 @@ export async function answer(world, method, path, asked, query) {
       if (arg === "include") folder.excluded = [];
       return [200, { name: folder.name, path: folder.path, count: 0, bytes: 0 }];
     }
+    if (path === "folders/preview") return [200, { files: 3, bytes: 2400, consequences: ["would send 3 files (2.3 KiB)"] }];
     if (path === "folders/ticket") return [200, { ticket: folderTicketOf(asked.folder.split("/").at(-1)) }];
     if (path === "folders/leave") {
       if (!asked.dry_run) world.folders = world.folders.filter((folder) => folder.path !== asked.folder);

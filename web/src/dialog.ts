@@ -11,6 +11,8 @@ export interface Field {
   hint?: string;
   /** The initial text of a one-line input. */
   value?: string;
+  /** The initial state of a checkbox. */
+  checked?: boolean;
   required?: boolean;
   max?: number;
   /** The only values allowed, each with its description. The first is the default. */
@@ -22,9 +24,9 @@ export interface Field {
 let lists = 0;
 
 /** A form field with a label. */
-export function field({ name, label, kind = "text", hint, value, required, max, choices, beside }: Field): HTMLElement {
+export function field({ name, label, kind = "text", hint, value, checked, required, max, choices, beside }: Field): HTMLElement {
   const shared = { name, required: required ?? false, maxlength: max, placeholder: hint };
-  if (kind === "check") return h("label", { class: "check" }, h("input", { type: "checkbox", name, required }), label);
+  if (kind === "check") return h("label", { class: "check" }, h("input", { type: "checkbox", name, checked, required }), label);
   if (choices) {
     const options = choices.map(([value, words]) => h("option", { value }, words));
     return h("label", { class: "field" }, h("span", {}, label), h("select", { name, required }, ...options));

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { totalOf } from "../src/folders/listing";
-import { excludedLines, extentOf, freedLines, isSettled, localInput, memberLine, pathIn, restoreLine, revertLine, stateWords } from "../src/folders/words";
+import { excludedLines, extentOf, freedLines, isSettled, localInput, memberLine, pathIn, restoreLine, stateWords } from "../src/folders/words";
 import type { Folder, MemberProgress } from "../src/shapes";
 import states from "./folder-states.json";
 
@@ -21,18 +21,11 @@ test("a member up to date only if it has confirmed that", () => {
   expect(memberLine({ ...bob, presence: "offline", backlog: 3, last_contact_ms: 1000 }, 7_201_000)).toBe("bob: offline · lacks up to 3 changes · last contact 2 h ago");
 });
 
-test("a restore names its failures and the members that were not asked", () => {
+test("a restore names its failures and its consequences", () => {
   const none = { files: [], deleted: 0, deleted_paths: [], edited: 0, edited_paths: [], unchanged: 0, approximate: 0, failures: [], undated: [] };
-  const line = restoreLine({ ...none, replaced_ms: 0, restored: 2, bytes: 9, replaced: 1, failed: 1, unasked: [{ id: bob.id, label: "b\u202eob" }] }, true);
-  expect(line).toMatch(/^Would restore 2 files .*1 existing file would go to the history.*1 path cannot be restored.*Could not ask b/);
+  const line = restoreLine({ ...none, replaced_ms: 0, restored: 2, bytes: 9, replaced: 1, failed: 1, unasked: [], consequences: ["could not query b\u202eob"] }, true);
+  expect(line).toMatch(/^Would restore 2 files .*1 existing file would go to the history.*1 path cannot be restored.*Could not query b/);
   expect(line).not.toContain("\u202e");
-});
-
-test("a revert names the edits that it discards, and says if there are more", () => {
-  const plan = { name: "n", path: "/n", bytes: 0, changes: [{ path: "thesis", action: "modified" as const }, { path: "a", action: "deleted" as const }] };
-  expect(revertLine({ ...plan, count: 151 })).toBe("151 local changes, including the edits to thesis");
-  expect(revertLine({ ...plan, count: 2, changes: plan.changes.slice(0, 1) })).toBe("2 local changes, including the edits to thesis and others");
-  expect(revertLine({ ...plan, count: 1, changes: plan.changes.slice(1) })).toBe("1 local change");
 });
 
 test("an exclusion of many paths names refusals and only copies first", () => {

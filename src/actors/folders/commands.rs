@@ -8,6 +8,7 @@ use kith_folders::event::{Answer, Command, Event};
 use kith_folders::index::FolderPath;
 use kith_folders::restore::{FolderRefusal, RestoreReport, Versions};
 use kith_folders::scan::WatchReport;
+use kith_folders::switches::SwitchChanges;
 use kith_store::folders::{AddError, Conflict, Folder, FolderStore};
 use tokio::sync::oneshot;
 
@@ -170,10 +171,10 @@ impl Folders {
                 caller.answer(Err(refused("this command moves only a whole folder")))
             }
             FolderAction::Move(to) => self.relocate(folder, to, done, caller, ctx),
-            FolderAction::Purge => {
+            FolderAction::Purge { dry_run } => {
                 self.ports.long.lane(folder.0).run(
                     ctx,
-                    move |store: &FolderStore| store.purge(&folder, &path),
+                    move |store: &FolderStore| store.purge(&folder, &path, dry_run),
                     move |actor, purged, ctx| {
                         actor.tidy(folder, Default::default(), ctx);
                         caller.answer(
@@ -184,32 +185,8 @@ impl Folders {
                     },
                 );
             }
-            FolderAction::ExcludeCaches(on) => {
-                let call = move |store: &FolderStore| {
-                    store.set_options(&folder, |options| options.backup.excludes_caches = on)
-                };
-                self.change(folder, caller, ctx, call, move |actor, (), caller, ctx| {
-                    actor.handle_event(
-                        Event::Noticed { folder, paths: Vec::new(), rescan: true },
-                        ctx,
-                    );
-                    caller.answer(Ok(done));
-                });
-            }
-            FolderAction::Ignore { gitignore, litter } => {
-                let call = move |store: &FolderStore| {
-                    store.set_ignoring(&folder, |ignoring| {
-                        ignoring.gitignore = gitignore.unwrap_or(ignoring.gitignore);
-                        ignoring.litter = litter.unwrap_or(ignoring.litter);
-                    })
-                };
-                self.change(folder, caller, ctx, call, move |actor, conditions, caller, ctx| {
-                    actor.handle_event(Event::Conditions { folder, conditions }, ctx);
-                    caller.answer(Ok(done));
-                });
-            }
-            FolderAction::Set { confirm_deletes, history_max_bytes } => {
-                self.set(folder, confirm_deletes, history_max_bytes, done, caller, ctx)
+            FolderAction::Set { switches, history_max_bytes } => {
+                self.set(folder, switches, history_max_bytes, done, caller, ctx)
             }
         }
     }
@@ -287,22 +264,30 @@ impl Folders {
     fn set(
         &mut self,
         folder: FolderId,
-        confirm_deletes: Option<bool>,
+        changes: SwitchChanges,
         history_max_bytes: Option<u64>,
         done: FolderDone,
         caller: Caller<FolderDone>,
         ctx: &mut Context<Self>,
     ) {
+        let before = self.store.switches(&folder);
         let call = move |store: &FolderStore| {
-            store.set_options(&folder, |options| {
-                options.confirm_deletes = confirm_deletes.unwrap_or(options.confirm_deletes);
-                options.history_max_bytes = history_max_bytes.unwrap_or(options.history_max_bytes);
-            })
+            if let Some(bytes) = history_max_bytes {
+                store.set_options(&folder, |options| options.history_max_bytes = bytes)?;
+            }
+            store.set_switches(&folder, changes)
         };
-        self.change(folder, caller, ctx, call, move |actor, (), caller, ctx| {
-            let options = actor.store.options(&folder);
-            actor.handle_event(Event::ConfirmDeletes { folder, on: options.confirm_deletes }, ctx);
-            if history_max_bytes.is_some() && !options.paused {
+        self.change(folder, caller, ctx, call, move |actor, conditions, caller, ctx| {
+            let switches = actor.store.switches(&folder);
+            actor.handle_event(Event::Switches { folder, switches }, ctx);
+            if let Some(conditions) = conditions {
+                actor.handle_event(Event::Conditions { folder, conditions }, ctx);
+            }
+            // Most switches decide what a scan finds.
+            if switches != before {
+                actor.handle_event(Event::Noticed { folder, paths: Vec::new(), rescan: true }, ctx);
+            }
+            if history_max_bytes.is_some() && !actor.store.options(&folder).paused {
                 actor.tidy(folder, kith_folders::event::Tidy { full: true, complete: false }, ctx);
             }
             caller.answer(Ok(done));

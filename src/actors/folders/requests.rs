@@ -15,14 +15,14 @@ use kith_mesh::access::FolderRole;
 use kith_mesh::{NodeId, peers};
 use kith_pieces::names::portable;
 use kith_store::folders::{
-    AddError, Folder, FolderStore, LeftOut, Leftovers, LostVersion, NewFolder,
+    AddError, Folder, FolderStore, LeftOut, Leftovers, LostVersion, NewFolder, Preview,
 };
 use kith_store::random_secret;
 use tokio::sync::oneshot;
 
 use super::super::messages::{
     AddFolder, ConflictsWanted, FolderLogWanted, FoldersWanted, LeaveFolder, LeftoversWanted,
-    LogScope, Refused, ShownFolder,
+    LogScope, PreviewWanted, Refused, ShownFolder,
 };
 use super::Folders;
 use super::commands::Caller;
@@ -223,6 +223,19 @@ impl Handler<ConflictsWanted> for Folders {
     }
 }
 
+impl Handler<PreviewWanted> for Folders {
+    type Result = Later<Preview>;
+
+    fn handle(&mut self, message: PreviewWanted, ctx: &mut Context<Self>) -> Self::Result {
+        let PreviewWanted { directory, switches, excluded } = message;
+        let (caller, later) = Caller::new();
+        let lane = self.ports.long.lane(&directory);
+        let call = move |store: &FolderStore| store.preview(&directory, switches, excluded);
+        lane.run(ctx, call, |_, preview, _| caller.answer(preview.map_err(refused)));
+        later
+    }
+}
+
 impl Handler<LeftoversWanted> for Folders {
     type Result = Later<Leftovers>;
 
@@ -268,8 +281,7 @@ impl Handler<FoldersWanted> for Folders {
                 changed_ms: self.changed_ms.get(&id).copied(),
                 skipped,
                 withheld,
-                confirm_deletes: options.confirm_deletes,
-                ignoring: self.store.ignoring(&id),
+                switches: self.store.switches(&id),
                 selection: options.selection,
                 unselected,
                 unsaved: self.store.save_error(),

@@ -3,20 +3,22 @@
 //! A `folder: String` is a folder's name, its absolute path, or the absolute path of anything in it. Answers that take
 //! a scan or a transfer come when that work is done, which can take minutes.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use actix::Message;
 use kith_folders::browsing::search::Search;
-use kith_folders::filter::{Ignoring, Selection};
+use kith_folders::filter::Selection;
 use kith_folders::problem::FolderProblem;
 use kith_folders::restore::{RestoreOptions, RestoreReport, Versions};
 use kith_folders::sharing::{self, FolderGrant, ShareCommand, ShareError, SharePlan, ShareRow};
 use kith_folders::status::LogEntry;
+use kith_folders::switches::{SwitchChanges, Switches};
 use kith_folders::ticket::FolderTicket;
 use kith_folders::{FolderId, FolderKey, FolderRow};
 use kith_mesh::NodeId;
 use kith_store::folders::{
-    AcceptMode, BackupOptions, Conflict, Destination, Leftovers, LostVersion, Resolution,
+    AcceptMode, BackupOptions, Conflict, Destination, Leftovers, LostVersion, Preview, Resolution,
 };
 
 use super::Refused;
@@ -169,21 +171,14 @@ pub enum FolderAction {
     Move(PathBuf),
     /// Delete stored versions from this machine's history, including protected ones. If `folder` is a path in a folder,
     /// only versions at or below that path are deleted.
-    Purge,
+    Purge {
+        dry_run: bool,
+    },
     /// Change options; none leaves an option as it is.
     Set {
-        /// Whether mass deletions and rewrites wait for confirmation.
-        confirm_deletes: Option<bool>,
+        switches: SwitchChanges,
         /// The size cap of the history; 0 selects the default, a tenth of the disk.
         history_max_bytes: Option<u64>,
-    },
-    /// Leave caches out, or take them in again.
-    ExcludeCaches(bool),
-    /// Change what is ignored besides the rules of `.kithignore`; none leaves an option as it is.
-    Ignore {
-        gitignore: Option<bool>,
-        /// Whether system litter is ignored.
-        litter: Option<bool>,
     },
 }
 
@@ -226,10 +221,7 @@ pub struct ShownFolder {
     pub backup: BackupOptions,
     /// Files here that are not shared, and why; at most 100. Hostile text until it is escaped.
     pub skipped: Vec<(String, String)>,
-    /// Whether mass deletions and rewrites wait for confirmation.
-    pub confirm_deletes: bool,
-    /// What is ignored besides the rules of `.kithignore`.
-    pub ignoring: Ignoring,
+    pub switches: Switches,
     /// What the user keeps on this machine.
     pub selection: Selection,
     /// Some of the files that were saved at excluded paths.
@@ -256,6 +248,16 @@ impl ShownFolder {
 #[rtype(result = "Result<Leftovers, Refused>")]
 pub struct LeftoversWanted {
     pub root: PathBuf,
+}
+
+/// To the Folders actor: walk a directory, and tell what a folder there would have.
+#[derive(Message)]
+#[rtype(result = "Result<Preview, Refused>")]
+pub struct PreviewWanted {
+    pub directory: PathBuf,
+    pub switches: Switches,
+    /// The excluded and private paths.
+    pub excluded: BTreeSet<String>,
 }
 
 /// To the Folders actor: list all conflicts below a directory.

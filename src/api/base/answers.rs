@@ -31,13 +31,6 @@ pub(crate) async fn on_disk<T: Send + 'static>(
     *answer.downcast().expect("the answer of this call")
 }
 
-/// Runs an operation of several steps to its end, even if the client goes away.
-pub(crate) async fn to_its_end<T: 'static>(
-    operation: impl Future<Output = Result<T, Failure>> + 'static,
-) -> Result<T, Failure> {
-    actix_web::rt::spawn(operation).await.map_err(|_| Failure::stopping())?
-}
-
 impl ApiContext {
     /// Sends a request to its actor. The caller decides how long to wait for the answer.
     pub(crate) fn send<M: Request>(&self, request: M) -> RecipientRequest<M> {

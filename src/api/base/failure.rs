@@ -55,6 +55,9 @@ pub struct Problem {
     /// What to do instead.
     #[serde(rename = "try")]
     pub remedy: String,
+    /// The field of the request with which the user can overrule the refusal, such as `plain`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub needs: Option<String>,
     /// The nodes, files or messages that match, if there are several.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub candidates: Vec<Candidate>,
@@ -111,7 +114,14 @@ impl Failure {
         Failure {
             status,
             length: None,
-            problem: Box::new(Problem { code, what, why, remedy, candidates: Vec::new() }),
+            problem: Box::new(Problem {
+                code,
+                what,
+                why,
+                remedy,
+                needs: None,
+                candidates: Vec::new(),
+            }),
         }
     }
 
@@ -137,6 +147,12 @@ impl Failure {
     /// Replaces the remedy.
     pub fn trying(mut self, remedy: impl Into<String>) -> Failure {
         self.problem.remedy = remedy.into();
+        self
+    }
+
+    /// Names the field of the request that overrules the refusal.
+    pub(crate) fn needing(mut self, field: &str) -> Failure {
+        self.problem.needs = Some(field.into());
         self
     }
 

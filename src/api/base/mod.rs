@@ -15,3 +15,4 @@ pub mod resolve_node;
 pub(crate) mod shapes;
 pub(crate) mod state;
 pub(crate) mod thread;
+pub mod times;

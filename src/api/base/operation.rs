@@ -95,16 +95,28 @@ pub struct Operation {
     pub body_max: usize,
     /// Whether it has no timeout, because it waits for a disk, a transfer, a hook or other nodes.
     pub is_patient: bool,
+    /// Whether it goes on when its client goes away, because it has several steps.
+    pub is_uninterrupted: bool,
 }
 
 impl Operation {
     /// An operation with the usual limits.
     pub(crate) const fn new(method: &'static str, path: &'static str) -> Operation {
-        Operation { method, path, body_max: BODY_BYTES_MAX, is_patient: false }
+        Operation {
+            method,
+            path,
+            body_max: BODY_BYTES_MAX,
+            is_patient: false,
+            is_uninterrupted: false,
+        }
     }
 
     pub(crate) const fn patient(self) -> Operation {
         Operation { is_patient: true, ..self }
+    }
+
+    pub(crate) const fn uninterrupted(self) -> Operation {
+        Operation { is_uninterrupted: true, ..self.patient() }
     }
 
     pub(crate) const fn body_max(self, body_max: usize) -> Operation {

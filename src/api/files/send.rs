@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::attachments::compose;
 use super::pieces::{AHEAD, check_replica, recipient};
 use super::shapes::Transfer;
-use crate::base::answers::{Answer, answer, to_its_end};
+use crate::base::answers::{Answer, answer};
 use crate::base::bodies::PATHS_BODY_BYTES_MAX;
 use crate::base::context::ApiContext;
 use crate::base::failure::{Code, Failure};
@@ -34,7 +34,7 @@ operations! {
     ///
     /// Responds once all are hashed and the messages with their tickets are on disk. If one cannot
     /// be shared, none is. The daemon finishes even if the client goes away.
-    send_files: post "/api/v1/send" (AskSend) -> SentFiles, patient, body_max(PATHS_BODY_BYTES_MAX);
+    send_files: post "/api/v1/send" (AskSend) -> SentFiles, uninterrupted, body_max(PATHS_BODY_BYTES_MAX);
         [tag = "files"] 200 "the messages and their files", 404 "no node matches the recipient",
         409 "the request was refused";
 }
@@ -77,7 +77,7 @@ pub struct MessageWithFiles {
 }
 
 async fn send_files(context: web::Data<ApiContext>, body: web::Json<AskSend>) -> Answer<SentFiles> {
-    answer(to_its_end(async move { send(&context, body.into_inner()).await }).await?)
+    answer(send(&context, body.into_inner()).await?)
 }
 
 async fn send(context: &ApiContext, ask: AskSend) -> Result<SentFiles, Failure> {

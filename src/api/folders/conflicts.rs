@@ -31,7 +31,7 @@ operations! {
     ///
     /// The conflict copy is gone afterwards, and whatever is discarded is in the history. A merge that is refused changes
     /// nothing.
-    resolve_conflict: post "/api/v1/folders/resolve" (AskResolve) -> Resolved, patient;
+    resolve_conflict: post "/api/v1/folders/resolve" (AskResolve) -> Resolved, uninterrupted;
         [tag = "files"] 200 "done", 409 "the request was refused";
 }
 

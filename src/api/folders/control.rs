@@ -4,7 +4,6 @@ use actix_web::web;
 use kith_actors::messages::{ControlFolder, FolderAction, FolderDone};
 use serde::{Deserialize, Serialize};
 
-use crate::base::amounts::Amount;
 use crate::base::answers::{Answer, answer};
 use crate::base::context::ApiContext;
 use crate::base::failure::Failure;
@@ -21,9 +20,6 @@ operations! {
     /// Scans a folder, and responds after the scan
     rescan_folder: post "/api/v1/folders/rescan" (AskRescan) -> FolderResult, patient;
         [tag = "files"] 200 "done", 409 "the request was refused";
-    /// Publishes the held changes of a folder, and dismisses its alerts
-    confirm_folder: post "/api/v1/folders/confirm" (AskAboutFolder) -> FolderResult, patient;
-        [tag = "files"] 200 "done", 409 "the request was refused";
     /// Dismisses the alerts of a folder
     ///
     /// Alerts about mass changes end on all members, changes of removed devices are accepted, and `repaired` is cleared.
@@ -36,14 +32,6 @@ operations! {
     /// Moves a folder's directory, or uses the copy that is already at the new path
     move_folder: post "/api/v1/folders/move" (AskMoveFolder) -> FolderResult, patient;
         [tag = "files"] 200 "done", 409 "the request was refused";
-    /// Deletes stored versions from this machine's history, irreversibly
-    ///
-    /// If `folder` is a path in a folder, only versions at or below that path are deleted.
-    purge_folder: post "/api/v1/folders/purge" (AskAboutFolder) -> FolderResult, patient;
-        [tag = "files"] 200 "done", 409 "the request was refused";
-    /// Changes the options of a folder
-    set_folder: post "/api/v1/folders/set" (AskFolderOptions) -> FolderResult, patient;
-        [tag = "files"] 200 "done", 409 "the request was refused";
 }
 
 /// Body of the routes that need only a folder.
@@ -53,6 +41,18 @@ operations! {
 pub struct AskAboutFolder {
     /// The folder's name, its absolute path, or the absolute path of anything in it.
     pub folder: String,
+}
+
+/// Body of the routes that need only a folder, and have a preview.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct AskWithPreview {
+    /// The folder's name, or an absolute path.
+    pub folder: String,
+    /// Whether to change nothing, and only to return the consequences.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub dry_run: bool,
 }
 
 /// Body of `POST folders/rescan`.
@@ -78,30 +78,6 @@ pub struct AskMoveFolder {
     pub to: String,
 }
 
-/// Body of `POST folders/set`. A missing option stays as it is.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(deny_unknown_fields)]
-pub struct AskFolderOptions {
-    /// The folder's name, its absolute path, or the absolute path of anything in it.
-    pub folder: String,
-    /// Whether mass deletions and rewrites wait for confirmation.
-    #[serde(default)]
-    pub confirm_deletes: Option<bool>,
-    /// The size cap of the history in bytes; 0 selects the default, a tenth of the disk.
-    #[serde(default)]
-    pub history_max_bytes: Option<Amount>,
-    /// Whether `.gitignore` files apply, too.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub gitignore: Option<bool>,
-    /// Whether system litter is ignored, such as `.DS_Store`, `Thumbs.db` and the lock files of editors.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ignore_litter: Option<bool>,
-    /// Whether `~/.cache` and the directories with a `CACHEDIR.TAG` are left out.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub exclude_caches: Option<bool>,
-}
-
 /// Response of the routes that act on a folder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
@@ -114,6 +90,9 @@ pub struct FolderResult {
     pub count: u64,
     /// Size of the purged versions in bytes.
     pub bytes: u64,
+    /// In a dry run, what the operation would lose or publish. Untrusted text until it is escaped.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub consequences: Vec<String>,
 }
 
 async fn pause_folder(
@@ -137,13 +116,6 @@ async fn rescan_folder(
     control(&context, "scan", &body.folder, FolderAction::Rescan { verify: body.verify }).await
 }
 
-async fn confirm_folder(
-    context: web::Data<ApiContext>,
-    body: web::Json<AskAboutFolder>,
-) -> Answer<FolderResult> {
-    control(&context, "confirm the changes in", &body.folder, FolderAction::Confirm).await
-}
-
 async fn dismiss_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskAboutFolder>,
@@ -163,29 +135,6 @@ async fn move_folder(
     body: web::Json<AskMoveFolder>,
 ) -> Answer<FolderResult> {
     control(&context, "move", &body.folder, FolderAction::Move(absolute(&body.to)?)).await
-}
-
-async fn purge_folder(
-    context: web::Data<ApiContext>,
-    body: web::Json<AskAboutFolder>,
-) -> Answer<FolderResult> {
-    control(&context, "purge the history of", &body.folder, FolderAction::Purge).await
-}
-
-async fn set_folder(
-    context: web::Data<ApiContext>,
-    body: web::Json<AskFolderOptions>,
-) -> Answer<FolderResult> {
-    let history_max_bytes = body.history_max_bytes.as_ref().map(Amount::limit_bytes).transpose()?;
-    if body.gitignore.is_some() || body.ignore_litter.is_some() {
-        let action = FolderAction::Ignore { gitignore: body.gitignore, litter: body.ignore_litter };
-        act(&context, "change", &body.folder, action).await?;
-    }
-    if let Some(on) = body.exclude_caches {
-        act(&context, "change", &body.folder, FolderAction::ExcludeCaches(on)).await?;
-    }
-    let action = FolderAction::Set { confirm_deletes: body.confirm_deletes, history_max_bytes };
-    control(&context, "change", &body.folder, action).await
 }
 
 async fn control(
@@ -211,6 +160,7 @@ pub(super) async fn act(
 
 impl From<FolderDone> for FolderResult {
     fn from(FolderDone { name, path, count, bytes, .. }: FolderDone) -> FolderResult {
-        FolderResult { name, path: path.display().to_string(), count, bytes }
+        let path = path.display().to_string();
+        FolderResult { name, path, count, bytes, consequences: Vec::new() }
     }
 }

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 
 use super::control::act;
 use super::hosting::{HostedPurged, policy};
-use super::list::current;
+use super::list::{self, current};
 use super::lookup::find;
 use super::replicas::{ReplicaAction, control};
 use super::shapes::{Folder, FolderMember, MemberProgress};
@@ -33,6 +33,7 @@ use crate::base::local_path::{absolute, expand_home};
 use crate::base::lookup::named;
 use crate::base::operation::operations;
 use crate::base::shapes::HexId;
+use crate::base::times::PastTime;
 
 /// How long the mounted disks may take to tell their free space.
 const LISTED_WITHIN: Duration = Duration::from_secs(10);
@@ -44,12 +45,12 @@ operations! {
     /// Backs a directory up to a disk, goes on with its backup there, or changes the policy of that
     ///
     /// A directory that is no folder becomes one. The response comes before the files are written.
-    back_up_to_disk: post "/api/v1/folders/disks" (AskDiskBackup) -> DiskBackup, patient;
+    back_up_to_disk: post "/api/v1/folders/disks" (AskDiskBackup) -> DiskBackup, uninterrupted;
         [tag = "files"] 200 "what was done, or that a recovery code is needed", 409 "it was refused";
     /// Deletes the versions of a period from the attached disks of a folder
     ///
     /// The current files and the history before the period stay.
-    purge_disks: post "/api/v1/folders/disks/purge" (AskPurgeDisks) -> HostedPurged, patient;
+    purge_disks: post "/api/v1/folders/disks/purge" (AskPurgeDisks) -> HostedPurged, uninterrupted;
         [tag = "files"] 200 "what it frees", 404 "there is no such folder", 409 "it was refused";
 }
 
@@ -162,7 +163,7 @@ pub struct AskPurgeDisks {
     /// The folder's name or path.
     pub folder: String,
     /// When the period begins, Unix milliseconds. It ends with the last checkpoint.
-    pub since_ms: u64,
+    pub since_ms: PastTime,
     /// Whether to only count.
     #[serde(default)]
     pub dry_run: bool,
@@ -337,13 +338,11 @@ async fn purge_disks(
     body: web::Json<AskPurgeDisks>,
 ) -> Answer<HostedPurged> {
     let what = format!("cannot purge {}", body.folder);
-    let all = current(&context).await?;
-    let folder =
-        find(&all, &expand_home(&body.folder)?).map_err(|error| error.failure(what.clone()))?;
+    let folder = list::named(&context, "purge", &body.folder).await?;
+    let (since_ms, dry_run) = (body.since_ms.unix_ms()?, body.dry_run);
     let attached = folder.members.iter().filter(|one| one.disk().is_some_and(|disk| disk.attached));
     let mut bytes = None;
     for disk in attached {
-        let AskPurgeDisks { since_ms, dry_run, .. } = *body;
         let message = PurgeDisk { folder: folder.key().into(), disk: disk.id.0, since_ms, dry_run };
         let purged = context.ask_patiently(message).await?;
         *bytes.get_or_insert(0) += purged.map_err(|why| Failure::refused(&what, why))?;

@@ -6,9 +6,10 @@ use kith_folders::sharing::directory_name;
 use kith_folders::status::Action;
 use kith_health::{Fix, FixAction, FixCondition, FolderCase};
 use kith_text::program::{KITH, PROGRAM};
-use kith_text::{ITEMS_NAMED, first_few, in_shell};
+use kith_text::{ITEMS_NAMED, in_shell};
 use serde::{Deserialize, Serialize};
 
+use super::consequences::edits;
 use super::disks::DiskDetails;
 use super::shapes::{Folder, MemberProgress};
 
@@ -93,7 +94,10 @@ impl Folder {
     /// Adds what only the problem tells.
     fn with_details(&self, mut fix: FolderFix, problem: &FolderProblem) -> FolderFix {
         match (fix.action, problem) {
-            (FixAction::Revert, FolderProblem::Held(..)) => fix.effect += &lost_edits(self),
+            (FixAction::Revert, FolderProblem::Held(..)) => {
+                fix.effect
+                    .extend(edits(self).map(|paths| format!(" and discard the edits to {paths}")));
+            }
             (FixAction::Restore, FolderProblem::MassChange(change)) => {
                 fix.at_ms = Some(change.before_ms);
                 fix.command = restore_command(&self.path, change.before_ms);
@@ -118,24 +122,6 @@ impl Folder {
             change.action != Action::Deleted
                 && self.holds.iter().all(|hold| hold.path != change.path)
         })
-    }
-}
-
-/// Names the added and modified files that a revert would discard; empty if there are none.
-fn lost_edits(folder: &Folder) -> String {
-    let edits = folder.local_paths.iter().filter(|change| change.action != Action::Deleted);
-    let edits: Vec<String> = edits.map(|change| change.path.clone()).collect();
-    let is_cut =
-        edits.len() == folder.local_paths.len() && folder.local_changes > edits.len() as u64;
-    match edits.len() {
-        0 => String::new(),
-        count if is_cut => {
-            format!(
-                " and discard the edits to {} and others",
-                edits[..count.min(ITEMS_NAMED)].join(", ")
-            )
-        }
-        _ => format!(" and discard the edits to {}", first_few(&edits)),
     }
 }
 

@@ -24,7 +24,7 @@ operations! {
     ///
     /// It removes the local files that another member then finds on its disk. All others
     /// stay synced.
-    free_paths: post "/api/v1/folders/free" (AskFree) -> Freed, patient, body_max(PATHS_BODY_BYTES_MAX);
+    free_paths: post "/api/v1/folders/free" (AskFree) -> Freed, uninterrupted, body_max(PATHS_BODY_BYTES_MAX);
         [tag = "files"] 200 "what was removed, and what stays", 409 "the request was refused";
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use actix_web::web;
 use kith_actors::messages::{
-    FolderLogWanted, FoldersWanted, LogScope, Refused, RestoreFile, ShownFolder, VersionsWanted,
+    FolderLogWanted, FoldersWanted, LogScope, RestoreFile, ShownFolder, VersionsWanted,
 };
 use kith_folders::browsing::search::Search;
 use kith_folders::entry::Kind;
@@ -18,6 +18,7 @@ use kith_store::unix_ms;
 use serde::{Deserialize, Serialize};
 
 use super::content::{content_id, media_type};
+use super::restoring::Restore;
 use super::shapes::FolderMember;
 use crate::base::answers::{Answer, answer};
 use crate::base::context::ApiContext;
@@ -25,9 +26,8 @@ use crate::base::failure::Failure;
 use crate::base::local_path::{absolute, expand_home};
 use crate::base::operation::operations;
 use crate::base::shapes::HexId;
+use crate::base::times::{CLOCK_SLACK_MS, PastTime};
 
-/// How far in the future a time may be, in milliseconds. The daemon's clock and the wall clock differ a little.
-pub const CLOCK_SLACK_MS: u64 = 2000;
 /// Maximum number of changes in one answer.
 pub const LOG_LIMIT_MAX: usize = 10_000;
 /// Default number of changes in one answer.
@@ -38,7 +38,7 @@ operations! {
     ///
     /// Without `version`, `at_ms` and `removed`, a file gets its previous version, and a directory gets its deleted files back.
     /// Nothing is lost: replaced files go to the history. The response comes when the files are on the disk.
-    restore_file: post "/api/v1/folders/restore" (AskRestore) -> Restored, patient;
+    restore_file: post "/api/v1/folders/restore" (AskRestore) -> Restored, uninterrupted;
         [tag = "files"] 200 "what was restored, and what failed", 409 "nothing could be restored";
     /// Lists the versions of a file, or of the files below a directory
     folder_versions: get "/api/v1/folders/versions" -> FolderVersions, patient;
@@ -61,9 +61,9 @@ pub struct AskRestore {
     /// Restore the version of a file with this `id`. Unlike a number, it stays the same when the file changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
-    /// Restore the state at this time, Unix milliseconds.
+    /// Restore the state at this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub at_ms: Option<u64>,
+    pub at_ms: Option<PastTime>,
     /// Undo what removed devices have changed after their removal. Files that they added go to the history. If there
     /// is nothing to undo, all counts in the response are 0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -71,6 +71,10 @@ pub struct AskRestore {
     /// An absolute directory that receives the files. The folder then stays as it is, and nothing is overwritten.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
+    /// Whether a folder whose directory is missing is fetched again first. Without this, the
+    /// directory may only be on a disk that is not mounted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub recreate: bool,
     /// Whether to report the plan without changing anything.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
@@ -124,6 +128,11 @@ pub struct Restored {
     pub unasked: Vec<FolderMember>,
     /// Devices whose history cannot tell the state at `at_ms`: it is too short or damaged, or a clock was wrong.
     pub undated: Vec<FolderMember>,
+    /// Why the result may not be what was asked for. Untrusted text until it is escaped.
+    #[serde(default)]
+    pub consequences: Vec<String>,
+    /// What may help with the paths that have failed.
+    pub advice: Option<String>,
 }
 
 /// A path that could not be restored.
@@ -224,27 +233,30 @@ async fn restore_file(
     body: web::Json<AskRestore>,
 ) -> Answer<Restored> {
     let to = body.to.as_deref().map(absolute).transpose()?;
-    let options = RestoreOptions {
-        select: selection(&body)?,
-        to: to.as_deref().map(path_text),
-        dry_run: body.dry_run,
-    };
+    let mut select = selection(&body)?;
+    let restore = Restore::prepare(&context, &body).await?;
+    if restore.is_recreated && select == Select::Previous {
+        select = Select::At(unix_ms());
+    }
+    let options =
+        RestoreOptions { select, to: to.as_deref().map(path_text), dry_run: body.dry_run };
     let message = RestoreFile { path: absolute(&body.path)?, options };
-    let what = format!("cannot restore {}", body.path);
     let labels = Labels::of(&context).await?;
-    let report = context.ask_patiently(message).await?;
-    let report = report.map_err(|why| Failure::refused(&what, why))?;
+    let report = match context.ask_patiently(message).await? {
+        Ok(report) => report,
+        Err(refused) => return Err(restore.refusal(refused.why).await),
+    };
     // Clients that restore a single file take the status 200 to mean that it is back.
     if let ([(path, why)], 0) = (
         report.failures.as_slice(),
         report.restored + report.deleted + report.unchanged + report.edited,
     ) {
-        return Err(Failure::refused(&what, Refused { why: format!("{path}: {why}") }));
+        return Err(restore.refusal(format!("{path}: {why}")).await);
     }
     let failures = |all: Vec<_>| all.into_iter().map(|(path, why)| RestoreFailure { path, why });
     let has_changed_only_attributes =
         report.restored == 0 && report.attributes.changed > 0 && body.to.is_none();
-    answer(Restored {
+    let restored = Restored {
         replaced_ms: report.files.iter().filter_map(|file| file.replaced_ms).max().unwrap_or(0),
         restored: report.restored,
         bytes: report.bytes,
@@ -265,7 +277,9 @@ async fn restore_file(
             .then_some(report.undo_ms),
         unasked: labels.all(report.unasked),
         undated: labels.all(report.undated),
-    })
+        ..Restored::default()
+    };
+    answer(restore.explain(restored).await?)
 }
 
 fn selection(ask: &AskRestore) -> Result<Select, Failure> {
@@ -280,7 +294,7 @@ fn selection(ask: &AskRestore) -> Result<Select, Failure> {
             Failure::usage("this is not the id of a version", "take one from the list of versions")
         });
     }
-    match (ask.version, ask.at_ms) {
+    match (ask.version, ask.at_ms.as_ref().map(PastTime::unix_ms).transpose()?) {
         (None, None) if ask.removed => Ok(Select::BeforeRemoval),
         _ if ask.removed => {
             Err(Failure::usage("removed conflicts with version and at_ms", "send only one"))

@@ -18,6 +18,7 @@ use crate::base::answers::{Answer, answer};
 use crate::base::context::ApiContext;
 use crate::base::failure::Failure;
 use crate::base::operation::operations;
+use crate::base::times::PastTime;
 
 /// The smallest quota. Key records and checkpoints need some room.
 const QUOTA_BYTES_MIN: u64 = 1 << 20;
@@ -114,7 +115,7 @@ pub struct AskPurgeHosted {
     /// The folder's id.
     pub id: String,
     /// When the period begins, Unix milliseconds. It ends with the last checkpoint.
-    pub since_ms: u64,
+    pub since_ms: PastTime,
     /// Whether to only count.
     #[serde(default)]
     pub dry_run: bool,
@@ -158,7 +159,7 @@ async fn purge_hosted_replica(
     body: web::Json<AskPurgeHosted>,
 ) -> Answer<HostedPurged> {
     let (folder, replica) = find(&context, &body.id).await?;
-    let change = HostChange::Purge { since_ms: body.since_ms, dry_run: body.dry_run };
+    let change = HostChange::Purge { since_ms: body.since_ms.unix_ms()?, dry_run: body.dry_run };
     let purged = context.ask_patiently(ChangeHosting { folder, change });
     let bytes = purged
         .await?

@@ -14,6 +14,7 @@ use kith_mesh::view::View;
 use super::copies::FolderCopy;
 use super::git::{diverged, stranded};
 use super::hosting::{self, hosted};
+use super::lookup::find;
 use super::notices::{doubts, notices, silences, unanswered};
 use super::offers::offers;
 use super::replicas::ReplicaDetails;
@@ -25,6 +26,7 @@ use super::shapes::{
 use crate::base::answers::{Answer, answer};
 use crate::base::context::ApiContext;
 use crate::base::failure::Failure;
+use crate::base::local_path::expand_home;
 use crate::base::operation::operations;
 use crate::base::shapes::HexId;
 
@@ -49,7 +51,13 @@ pub(crate) async fn current(context: &ApiContext) -> Result<Vec<Folder>, Failure
     Ok(shown(context).await?.into_iter().map(|shown| described(shown, &view)).collect())
 }
 
-/// The same, before it is put into words.
+/// The current status of the folder that a text names. `verb` names the action in errors.
+pub(super) async fn named(context: &ApiContext, verb: &str, text: &str) -> Result<Folder, Failure> {
+    let found = find(&current(context).await?, &expand_home(text)?).cloned();
+    found.map_err(|error| error.failure(format!("cannot {verb} {text}")))
+}
+
+/// The status of all folders, before it is put into words.
 pub(super) async fn shown(context: &ApiContext) -> Result<Vec<ShownFolder>, Failure> {
     let mut rows = context.ask(FoldersWanted).await?;
     for shown in &mut rows {
@@ -109,10 +117,7 @@ pub(crate) fn described(shown: ShownFolder, view: &View) -> Folder {
         polling: row.polling,
         limit_reached: row.limit_reached,
         history: row.history,
-        confirm_deletes: shown.confirm_deletes,
-        gitignore: shown.ignoring.gitignore,
-        ignore_litter: shown.ignoring.litter,
-        exclude_caches: shown.backup.excludes_caches,
+        switches: shown.switches,
         read_only_directory: shown.backup.is_detached,
         excluded: shown.selection.excluded.into_iter().collect(),
         included: shown.selection.included.into_iter().collect(),

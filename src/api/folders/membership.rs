@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use super::consequences::of_leaving;
-use super::control::AskAboutFolder;
-use super::discarding::scanned;
+use super::control::{AskAboutFolder, AskWithPreview};
+use super::discarding::after_a_scan;
 use super::list::{current, shown};
 use super::lookup::{find, find_by};
 use crate::base::answers::{Answer, answer, on_disk};
@@ -38,7 +38,7 @@ operations! {
     /// Leaves a folder, so that this node gets and sends no more changes
     ///
     /// The files stay on this machine. `dry_run` only returns the consequences.
-    leave_folder: post "/api/v1/folders/leave" (AskLeaveFolder) -> LeftFolder, patient;
+    leave_folder: post "/api/v1/folders/leave" (AskWithPreview) -> LeftFolder, patient;
         [tag = "files"] 200 "done", 409 "the request was refused";
 }
 
@@ -90,18 +90,6 @@ pub struct FolderTickets {
     pub ticket: String,
     /// The ticket for nodes that may read the folder but not change it.
     pub read_ticket: String,
-}
-
-/// Body of `POST folders/leave`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(deny_unknown_fields)]
-pub struct AskLeaveFolder {
-    /// The name of the folder, or its path.
-    pub folder: String,
-    /// Whether to change nothing, and only to return the consequences.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub dry_run: bool,
 }
 
 /// Response to `POST folders/leave`.
@@ -200,20 +188,13 @@ fn parse_ticket(text: &str) -> Result<FolderTicket, Failure> {
 
 async fn leave_folder(
     context: web::Data<ApiContext>,
-    body: web::Json<AskLeaveFolder>,
+    body: web::Json<AskWithPreview>,
 ) -> Answer<LeftFolder> {
-    let AskLeaveFolder { folder, dry_run } = body.into_inner();
+    let AskWithPreview { folder, dry_run } = body.into_inner();
     let what = format!("cannot leave {folder}");
     // A file that was just written may be a last copy. Leaving itself never waits for the disk.
-    let mut is_late = false;
-    if dry_run {
-        match timeout(PREVIEW_SCAN_TIMEOUT, scanned(&context, &folder)).await {
-            // A folder that cannot be scanned is paused or has stopped, which is a consequence of
-            // its own.
-            Ok(scan) => drop(scan?),
-            Err(_elapsed) => is_late = true,
-        }
-    }
+    let scan = timeout(PREVIEW_SCAN_TIMEOUT, after_a_scan(&context, "leave", &folder));
+    let is_late = dry_run && scan.await.ok().transpose()?.is_none();
     let (all, folder) = (current(&context).await?, expand_home(&folder)?);
     let found = find(&all, &folder);
     let mut consequences = found.as_ref().map(|found| of_leaving(found)).unwrap_or_default();

@@ -230,7 +230,7 @@ fn coverage(folder: &Folder, problems: &[FolderProblem], all: &mut Vec<FolderNot
             first_few(&folder.withheld)
         );
         let fixes = includes(folder, &folder.withheld, "publish");
-        let advice = folder.gitignore.then(|| git::WITHHELD_IN_GIT.into());
+        let advice = folder.switches.gitignore.then(|| git::WITHHELD_IN_GIT.into());
         all.push(FolderNotice { advice, ..FolderNotice::info(NoticeKind::Withheld, text, fixes) });
     }
     if !folder.excluded.is_empty() {

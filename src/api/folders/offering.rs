@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::list::{described, shown};
 use super::membership::{AskFolder, add};
 use super::sharing::{FolderShared, Request, checked_nodes, grant};
-use crate::base::answers::{Answer, answer, on_disk, to_its_end};
+use crate::base::answers::{Answer, answer, on_disk};
 use crate::base::context::ApiContext;
 use crate::base::failure::{Failure, Problem};
 use crate::base::local_path::absolute;
@@ -24,7 +24,7 @@ operations! {
     ///
     /// If no device gets the offer, the folder is removed again. The daemon finishes even if the
     /// client goes away.
-    offer_directory: post "/api/v1/folders/offer" (AskOfferDirectory) -> DirectoryOffered, patient;
+    offer_directory: post "/api/v1/folders/offer" (AskOfferDirectory) -> DirectoryOffered, uninterrupted;
         [tag = "files"] 200 "at least one device gets the offer", 404 "there is no such node", 409 "it was refused";
 }
 
@@ -58,7 +58,7 @@ async fn offer_directory(
     context: web::Data<ApiContext>,
     body: web::Json<AskOfferDirectory>,
 ) -> Answer<DirectoryOffered> {
-    answer(to_its_end(async move { offer(&context, body.into_inner()).await }).await?)
+    answer(offer(&context, body.into_inner()).await?)
 }
 
 async fn offer(context: &ApiContext, ask: AskOfferDirectory) -> Result<DirectoryOffered, Failure> {

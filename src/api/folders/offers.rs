@@ -38,7 +38,7 @@ operations! {
         [tag = "files"] 200 "the folder was joined", 404 "there is no such offer",
         409 "the request was refused";
     /// Joins all offered folders, each in a new directory
-    accept_all_folders: post "/api/v1/folders/accept-all" (AskAcceptAll) -> AcceptedFolders, patient;
+    accept_all_folders: post "/api/v1/folders/accept-all" (AskAcceptAll) -> AcceptedFolders, uninterrupted;
         [tag = "files"] 200 "the result for each offer";
     /// Declines an offered folder
     ///
@@ -118,6 +118,9 @@ pub struct AskAccept {
     /// Whether only the included paths, and the files that are on this disk, are synced.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub on_demand: bool,
+    /// Whether mass deletions and rewrites wait for confirmation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub confirm_deletes: bool,
     /// Paths to exclude or include from the start, relative to the folder. Each overrules those before it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub select: Vec<SelectedPath>,
@@ -206,7 +209,8 @@ async fn accept_folder(
     }
     let (folder, offer) = find(offers, &body.offer)?;
     let selection = selection(body.on_demand, &body.select)?;
-    let mode = AcceptMode { receive_only: body.receive_only, gitignore: body.gitignore, selection };
+    let AskAccept { receive_only, confirm_deletes, gitignore, .. } = *body;
+    let mode = AcceptMode { receive_only, confirm_deletes, gitignore, selection };
     let policy = hosting::policy(body.keep_s.as_ref(), body.max_bytes.as_ref())?;
     if offer.encrypted && (body.merge || mode != AcceptMode::default()) {
         return Err(Failure::usage(
@@ -234,7 +238,8 @@ async fn accept_all_folders(
 ) -> Answer<AcceptedFolders> {
     let to = Destination::Below(parent(body.parent.as_deref())?);
     let selection = selection(body.on_demand, &[])?;
-    let mode = AcceptMode { receive_only: body.receive_only, gitignore: body.gitignore, selection };
+    let AskAcceptAll { receive_only, gitignore, .. } = *body;
+    let mode = AcceptMode { receive_only, confirm_deletes: false, gitignore, selection };
     let mut folders = Vec::new();
     for (folder, offer) in with_ids(&context).await? {
         folders.push(

@@ -32,7 +32,7 @@ const CODE_POLLS: (usize, Duration) = (200, Duration::from_millis(50));
 
 operations! {
     /// Verifies, rekeys or settles the encrypted replicas of a folder
-    control_replicas: post "/api/v1/folders/replicas" (AskReplicas) -> ReplicaResults, patient;
+    control_replicas: post "/api/v1/folders/replicas" (AskReplicas) -> ReplicaResults, uninterrupted;
         [tag = "files"] 200 "the result for each replica", 404 "there is no such folder or node", 409 "the folder has no such replica";
 }
 

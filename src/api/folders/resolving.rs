@@ -8,7 +8,7 @@ use kith_store::folders::LostVersion;
 use serde::{Deserialize, Serialize};
 
 use super::conflicts::{AskResolve, Keep, Resolved, resolve};
-use crate::base::answers::{Answer, answer, on_disk, to_its_end};
+use crate::base::answers::{Answer, answer, on_disk};
 use crate::base::bodies::PATHS_BODY_BYTES_MAX;
 use crate::base::context::ApiContext;
 use crate::base::failure::{Failure, Problem};
@@ -20,7 +20,7 @@ operations! {
     ///
     /// A conflict that cannot be resolved stays as it is, and stops no other. The daemon finishes
     /// even if the client goes away.
-    resolve_all: post "/api/v1/folders/resolve-all" (AskResolveAll) -> ResolvedAll, patient, body_max(PATHS_BODY_BYTES_MAX);
+    resolve_all: post "/api/v1/folders/resolve-all" (AskResolveAll) -> ResolvedAll, uninterrupted, body_max(PATHS_BODY_BYTES_MAX);
         [tag = "files"] 200 "the result for each conflict";
 }
 
@@ -49,16 +49,13 @@ async fn resolve_all(
     context: web::Data<ApiContext>,
     body: web::Json<AskResolveAll>,
 ) -> Answer<ResolvedAll> {
-    let work = async move {
-        let mut run = Run { context: &context, keep: body.keep, done: ResolvedAll::default() };
-        for path in &body.paths {
-            if let Err(failure) = run.at_or_below(path).await {
-                run.done.failed.push(failure.into_problem());
-            }
+    let mut run = Run { context: &context, keep: body.keep, done: ResolvedAll::default() };
+    for path in &body.paths {
+        if let Err(failure) = run.at_or_below(path).await {
+            run.done.failed.push(failure.into_problem());
         }
-        Ok(run.done)
-    };
-    answer(to_its_end(work).await?)
+    }
+    answer(run.done)
 }
 
 struct Run<'a> {

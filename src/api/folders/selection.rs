@@ -30,10 +30,10 @@ operations! {
     /// Stops syncing a path on this machine
     ///
     /// Deleting its local files no longer affects other members. They stay, unless `free` is set.
-    exclude_folder: post "/api/v1/folders/exclude" (AskExclude) -> Excluded, patient;
+    exclude_folder: post "/api/v1/folders/exclude" (AskExclude) -> Excluded, uninterrupted;
         [tag = "files"] 200 "who else has the files", 409 "the request was refused";
     /// Includes or excludes several paths of one folder, in one change of its rules
-    select_paths: post "/api/v1/folders/select" (AskSelect) -> SelectResults, patient, body_max(PATHS_BODY_BYTES_MAX);
+    select_paths: post "/api/v1/folders/select" (AskSelect) -> SelectResults, uninterrupted, body_max(PATHS_BODY_BYTES_MAX);
         [tag = "files"] 200 "the result for each path", 409 "the request was refused";
 }
 
@@ -191,6 +191,7 @@ async fn select(
         path: found.root.display().to_string(),
         count: 0,
         bytes: 0,
+        consequences: Vec::new(),
     };
     let mut results = Vec::new();
     for (path, refusal) in paths.into_iter().zip(refusals) {

@@ -2,6 +2,7 @@
 
 use kith_folders::copies::FolderActivity;
 use kith_folders::status::{Action, HeldDirectory, HistoryUsage, Polling, Presence};
+use kith_folders::switches::Switches;
 use serde::{Deserialize, Serialize};
 
 use super::copies::FolderCopy;
@@ -124,15 +125,9 @@ pub struct Folder {
     pub limit_reached: bool,
     /// Disk use of its history.
     pub history: HistoryUsage,
-    /// Whether mass deletions and rewrites wait for confirmation.
-    pub confirm_deletes: bool,
-    /// Whether `.gitignore` files apply, too.
-    pub gitignore: bool,
-    /// Whether system litter is ignored, such as `.DS_Store`, `Thumbs.db` and the lock files of editors.
-    pub ignore_litter: bool,
-    /// Whether `~/.cache` and the directories with a `CACHEDIR.TAG` are left out.
-    #[serde(default)]
-    pub exclude_caches: bool,
+    /// Its options.
+    #[serde(flatten)]
+    pub switches: Switches,
     /// Whether its directory is read-only. It is then only backed up, and has no `.kith`.
     #[serde(default)]
     pub read_only_directory: bool,

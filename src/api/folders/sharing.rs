@@ -2,7 +2,7 @@
 
 use actix_web::web;
 use kith_actors::messages::{
-    ChangeMembers, ChangeSharing, EndDisk, PlanSharing, Refused, SharingPlan,
+    ChangeMembers, ChangeSharing, EndDisk, MembersWanted, PlanSharing, Refused, SharingPlan,
 };
 use kith_folders::frame::MEMBERS_MAX;
 use kith_folders::replica::code::RecoveryCode;
@@ -11,10 +11,11 @@ use kith_folders::replica::protocol::{Denial, ReplicaError};
 use kith_folders::replica::status::{ReplicaStatus, ReplicaTrouble};
 use kith_folders::sharing::{FolderGrant, ShareCommand, ShareError, SharePlan};
 use kith_folders::{FolderId, FolderKey};
-use kith_members::Command;
+use kith_members::{Command, ListRole};
 use kith_mesh::NodeId;
 use kith_mesh::access::FolderRole;
 use kith_store::random_secret;
+use kith_text::in_shell;
 use kith_text::program::{KITH, PROGRAM};
 use serde::{Deserialize, Serialize};
 
@@ -34,12 +35,12 @@ operations! {
     /// Offers a folder to nodes, or changes the access of members
     ///
     /// Making a writer read-only, and restoring access, need a member list and an admin.
-    share_folder: post "/api/v1/folders/share" (AskShareFolder) -> FolderShared, patient;
+    share_folder: post "/api/v1/folders/share" (AskShareFolder) -> FolderShared, uninterrupted;
         [tag = "files"] 200 "it is saved", 404 "there is no such node", 409 "it was refused";
     /// Withdraws offers of a folder, and excludes nodes from it
     ///
     /// Excluding a node that has accepted needs a member list and an admin. Its copy of the files stays.
-    unshare_folder: post "/api/v1/folders/unshare" (AskUnshareFolder) -> FolderShared, patient;
+    unshare_folder: post "/api/v1/folders/unshare" (AskUnshareFolder) -> FolderShared, uninterrupted;
         [tag = "files"] 200 "it is saved", 404 "there is no such node", 409 "it was refused";
 }
 
@@ -258,7 +259,8 @@ impl Request<'_> {
                 let why = "that device is an encrypted replica of another folder, and could read this one".into();
                 return Err(self
                     .refusal(Some(&node.label), Refused { why })
-                    .trying("add --encrypted, or --plain if it may read this folder".to_owned()));
+                    .trying(format!("add --plain if it may read this folder, or use {KITH} backup"))
+                    .needing("plain"));
             }
             let outcome = self.outcome(&plan);
             steps.push((
@@ -280,6 +282,9 @@ impl Request<'_> {
                 node.outcome = ShareOutcome::Offered;
             } else if plan.is_replica == is_backup {
                 continue;
+            }
+            if is_backup {
+                self.require_admin(&node.label).await?;
             }
             node.recovery_code = self
                 .set_replica(&key, node.id.0)
@@ -313,6 +318,20 @@ impl Request<'_> {
             changed.await?.map_err(|why| self.refusal(None, why))?;
         }
         Ok(FolderShared { name, nodes: steps.into_iter().map(|(_, node)| node).collect() })
+    }
+
+    /// The member list would refuse too, but without a way out.
+    async fn require_admin(&self, who: &str) -> Result<(), Failure> {
+        let mut members = self.context.ask(MembersWanted).await?.rows.into_iter();
+        let me = self.context.facts.id;
+        let Some(own) = members.find(|one| one.id == me && one.role != ListRole::Admin) else {
+            return Ok(());
+        };
+        let promote = format!("{PROGRAM} members promote {}", in_shell(&own.name));
+        let remedy =
+            format!("sync the folder with an admin and back it up there, or run there: {promote}");
+        let why = "only an admin can begin a backup".into();
+        Err(self.refusal(Some(who), Refused { why }).trying(remedy))
     }
 
     /// Makes a node a replica and returns its recovery code, or ends that.

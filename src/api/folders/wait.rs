@@ -97,12 +97,19 @@ async fn wait_for_folders(
     context: web::Data<ApiContext>,
     body: web::Json<AskFolderWait>,
 ) -> Answer<FolderWaited> {
+    answer(wait(&context, &body).await?)
+}
+
+pub(super) async fn wait(
+    context: &ApiContext,
+    body: &AskFolderWait,
+) -> Result<FolderWaited, Failure> {
     let timeout_ms = body.timeout_ms.unwrap_or(TIMEOUT_MS);
     if timeout_ms > WAIT_TIMEOUT_MS_MAX {
         return Err(Failure::usage("timeout_ms is more than a week", "use a shorter timeout"));
     }
     let deadline = Instant::now() + Duration::from_millis(timeout_ms);
-    let mut folders = if body.members.is_empty() { Vec::new() } else { current(&context).await? };
+    let mut folders = if body.members.is_empty() { Vec::new() } else { current(context).await? };
     if let Some(Ok(only)) =
         body.folder.as_deref().map(expand_home).transpose()?.map(|text| find(&folders, &text))
     {
@@ -110,7 +117,7 @@ async fn wait_for_folders(
     }
     let mut members = Vec::new();
     for who in &body.members {
-        let ids = holders_named(&context, &folders, who).await?.into_iter();
+        let ids = holders_named(context, &folders, who).await?.into_iter();
         members.extend(ids.map(|id| FolderMember { id: HexId(id), label: context.name_of(who) }));
     }
     let mut wait = Wait {
@@ -125,15 +132,15 @@ async fn wait_for_folders(
     };
     let mut pause = POLL_FIRST;
     loop {
-        let all = wait.current(&context).await?;
+        let all = wait.current(context).await?;
         let folders = wait.select(&all)?;
         let waited = wait.assess(&folders)?;
         let expired = Instant::now() >= deadline;
         if let Some(waited) = waited.filter(|waited| waited.synced || expired) {
-            return answer(FolderWaited { unshared: wait.unshared(&all), ..waited });
+            return Ok(FolderWaited { unshared: wait.unshared(&all), ..waited });
         }
         match folders.iter().find(|folder| !wait.scanned.contains(&folder.path)) {
-            Some(folder) => wait.scan(&context, folder, deadline).await?,
+            Some(folder) => wait.scan(context, folder, deadline).await?,
             None => {
                 sleep(pause).await;
                 pause = POLL.min(2 * pause);

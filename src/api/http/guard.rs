@@ -74,7 +74,10 @@ pub async fn guard(
     };
     let stranger = !shown.token && shown.session.is_none();
     req.extensions_mut().insert(shown);
-    let mut response = if limits.is_patient {
+    let mut response = if limits.is_uninterrupted {
+        // The server drops this future with the connection, but not a task of its own.
+        actix_web::rt::spawn(next.call(req)).await.map_err(|_| Failure::stopping())??
+    } else if limits.is_patient {
         next.call(req).await?
     } else {
         let remote = grant_of(req.request()).is_some();

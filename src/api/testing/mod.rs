@@ -315,6 +315,11 @@ answers!(
         ..FolderDone::default()
     })
 );
+answers!(
+    PreviewWanted,
+    |fake, m| format!("preview {}", m.directory.display()),
+    fake.result(Default::default())
+);
 answers!(FlushFolders, |fake, m| format!("flush within {:?}", m.within), fake.result(Vec::new()));
 answers!(
     LeftoversWanted,

@@ -96,7 +96,7 @@ fn example(path: &str) -> String {
     let path = path.replace("{file}", "disc.iso");
     match path.as_str() {
         "/api/v1/uploads/{upload}" => "/api/v1/uploads/1?at=0".into(),
-        "/api/v1/folders/leftovers" | "/api/v1/folders/members" => {
+        "/api/v1/folders/leftovers" | "/api/v1/folders/members" | "/api/v1/folders/switches" => {
             format!("{path}?folder=/srv/notes")
         }
         "/api/v1/offered" => format!("{path}?by=bob"),
@@ -257,6 +257,7 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/folders/restore-from-read-only", json!({"folder": "notes"})),
         ("/api/v1/folders/flush", json!({})),
         ("/api/v1/folders/revert", json!({"folder": "notes"})),
+        ("/api/v1/folders/preview", json!({"path": "/srv/notes"})),
         ("/api/v1/folders/purge", json!({"folder": "notes"})),
         ("/api/v1/folders/set", json!({"folder": "notes"})),
         ("/api/v1/folders/wait", json!({"folder": "notes"})),

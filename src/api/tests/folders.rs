@@ -115,22 +115,20 @@ async fn a_pause_an_offline_member_and_a_dismissed_alert_are_not_problems() {
 async fn each_control_route_sends_its_action() {
     let notes = json!({"folder": "notes"});
     let path = json!({"path": "/srv/notes/a"});
+    let unchanged = crate::folders::SwitchChanges::default();
+    let set = format!("notes Set {{ switches: {unchanged:?}, history_max_bytes: Some(9) }}");
     for (route, body, expected) in [
         ("pause", &notes, "notes Pause"),
         ("resume", &notes, "notes Resume"),
         ("confirm", &notes, "notes Confirm"),
         ("dismiss", &notes, "notes Dismiss"),
         ("revert", &notes, "notes Revert"),
-        ("purge", &notes, "notes Purge"),
+        ("purge", &notes, "notes Purge { dry_run: false }"),
         ("rescan", &json!({"folder": "notes", "verify": true}), "notes Rescan { verify: true }"),
         ("move", &json!({"folder": "notes", "to": "/mnt/n"}), "notes Move(\"/mnt/n\")"),
         ("exclude", &path, "a Exclude"),
         ("include", &path, "a Include"),
-        (
-            "set",
-            &json!({"folder": "notes", "history_max_bytes": 9}),
-            "notes Set { confirm_deletes: None, history_max_bytes: Some(9) }",
-        ),
+        ("set", &json!({"folder": "notes", "history_max_bytes": 9}), &set),
     ] {
         let fake = Fake::default();
         let route = format!("/api/v1/folders/{route}");
@@ -139,6 +137,35 @@ async fn each_control_route_sends_its_action() {
         *fake.refuse.lock().unwrap() = true;
         assert_eq!(post(&fake, &route, body.clone()).await.0, 409);
     }
+}
+
+#[actix::test]
+async fn an_unknown_option_is_refused() {
+    let body = json!({"folder": "notes", "gitignore": true, "git_ignore": true});
+    assert_eq!(post(&Fake::default(), "/api/v1/folders/set", body).await.0, 400);
+}
+
+#[actix::test]
+async fn a_confirmation_is_refused_if_it_would_do_more_than_its_preview_has_said() {
+    let (fake, route) = (Fake::default(), "/api/v1/folders/confirm");
+    let preview = json!({"folder": "notes", "dry_run": true});
+    assert_eq!(post(&fake, route, preview.clone()).await.1["consequences"], Value::Null);
+    let missing = kith_folders::status::StopReason::RootMissing;
+    fake.change_folder(|folder| folder.row.stopped = Some(missing));
+    assert_eq!(post(&fake, route, json!({"folder": "notes", "shown": []})).await.0, 409);
+    let shown = post(&fake, route, preview).await.1["consequences"].take();
+    assert!(fake.asked.lock().unwrap().iter().all(|asked| !asked.contains("Confirm")));
+    assert_eq!(post(&fake, route, json!({"folder": "notes", "shown": shown})).await.0, 200);
+    assert_eq!(last_asked(&fake), "control notes Confirm");
+}
+
+#[actix::test]
+async fn the_daemon_reads_a_typed_time() {
+    let (fake, route) = (Fake::default(), "/api/v1/folders/restore");
+    let at = |time| json!({"path": "/srv/notes", "at_ms": time});
+    assert_eq!(post(&fake, route, at("2026-12-24T14:30:00Z")).await.0, 200);
+    assert!(fake.asked.lock().unwrap().iter().any(|asked| asked.contains("1798122600000")));
+    assert_eq!(post(&fake, route, at("last week")).await.0, 400);
 }
 
 #[actix::test]

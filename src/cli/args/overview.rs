@@ -2,38 +2,9 @@
 
 use clap::Command;
 
-/// A heading and the names of its commands.
-type Group = (&'static str, &'static str);
-
-const EVERYDAY: [Group; 4] = [
-    ("Devices", "up invite devices graph remove"),
-    ("Folders, files and messages", "sync backup restore folder send receive msg inbox"),
-    ("Remote access", "offer ssh forward"),
-    ("This device", "status open config doctor restart down"),
-];
-
-const ALL: [Group; 10] = [
-    ("This device", "up status open top restart stop down uninstall"),
-    ("Devices", "invite devices graph rename remove leave members join"),
-    ("Folders", "sync backup restore folder folders"),
-    ("Files", "send receive transfers share get forget pieces"),
-    ("Messages", "msg inbox messages push pull shout relays"),
-    ("Remote access", "offer ssh forward forwards"),
-    ("Clusters", "tag query"),
-    ("Connections and trust", "connect disconnect pin unpin ban unban"),
-    ("Settings and scripts", "config check reload init events hooks completions"),
-    ("Diagnosis", "doctor mute unmute logs ping path why version man"),
-];
-
-const FOLDER: [Group; 7] = [
-    ("Sync", "add share accept list wait why leave"),
-    ("Keep only a part here", "ls cat include free exclude"),
-    ("Conflicts and history", "conflicts resolve log find versions restore purge"),
-    ("Access", "members unshare decline ticket join"),
-    ("Held changes and alerts", "confirm revert dismiss"),
-    ("Encrypted replicas", "verify rekey recover rejoin"),
-    ("Control", "pause resume rescan move set"),
-];
+use super::commands::{ALL, EVERYDAY};
+use crate::cli::base::flags::Group;
+use crate::cli::folders::commands::FOLDER;
 
 const RUN_FLAGS: &str =
     "  [--period SECONDS] [--port PORT] [--connect ADDR] [--key FILE] [--cert FILE]";

@@ -215,6 +215,7 @@ mod tests {
             what: "cannot identify the node \"twin\x1b[2J\"".into(),
             why: "2 nodes fit".into(),
             remedy: "use its id".into(),
+            needs: None,
             candidates: vec![
                 Candidate { id: id(5).to_string(), label: "twin".into() },
                 Candidate { id: id(6).to_string(), label: "twin\n".into() },
@@ -243,6 +244,7 @@ mod tests {
             what: "cannot share".into(),
             why: why.into(),
             remedy: remedy.into(),
+            needs: None,
             candidates: Vec::new(),
         };
         assert_eq!(CliError::from_daemon(problem).lines(), expected);

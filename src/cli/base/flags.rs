@@ -9,6 +9,9 @@ use kith_settings::{Sources, process_environment};
 use kith_text::in_shell;
 use kith_text::typed::word;
 
+/// A heading of the help, and the names of its commands.
+pub type Group = (&'static str, &'static str);
+
 /// Flags that may appear before or after the command.
 #[derive(Clone, Debug, Default, Args)]
 pub struct Flags {

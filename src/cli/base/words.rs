@@ -1,9 +1,8 @@
-//! Devices, paths, times and foreign text, as all output shows them.
+//! Devices, paths and foreign text, as all output shows them.
 //!
 //! PURE.
 
-use jiff::Timestamp;
-use jiff::tz::{AmbiguousOffset, TimeZone};
+use kith_api::folders::readable_path;
 use kith_api::shapes::{Graph, HexId};
 use kith_text::{escape, escape_to, written};
 
@@ -15,17 +14,6 @@ pub fn indented(output: &str) -> String {
         return String::new();
     }
     written(output).iter().map(|line| format!("  {line}\n")).collect()
-}
-
-/// A local time that `--at` parses back exactly. It has an offset only in the hour that a clock change repeats.
-pub fn local_time(ms: i64, zone: &TimeZone) -> String {
-    let Ok(time) = Timestamp::from_millisecond(ms) else { return "-".into() };
-    let zoned = time.to_zoned_datetime(zone.clone());
-    let format = match zone.to_ambiguous_timestamp(zoned.datetime()).offset() {
-        AmbiguousOffset::Unambiguous { .. } => "%Y-%m-%d %H:%M:%S%.3f",
-        _ => "%Y-%m-%d %H:%M:%S%.3f%:z",
-    };
-    zoned.strftime(format).to_string()
 }
 
 /// Maximum width of a sentence in a cell, in columns.
@@ -68,12 +56,7 @@ pub fn sentence(text: &str) -> String {
 
 /// The same for a path in a folder, with the bytes that its placeholders stand for.
 pub fn folder_path(path: &str) -> String {
-    let mut text = String::new();
-    for chunk in kith_pieces::names::real_path(path).utf8_chunks() {
-        text += chunk.valid();
-        text.extend(chunk.invalid().escape_ascii().map(char::from));
-    }
-    sentence(&text)
+    sentence(&readable_path(path))
 }
 
 pub fn join(parts: impl Iterator<Item = String>, nothing: &str) -> String {

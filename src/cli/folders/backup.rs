@@ -1,12 +1,13 @@
-//! `backup`, which only combines the commands of `folder`.
+//! `backup`, which chooses the operation that its arguments mean.
 
 use std::path::Path;
 use std::thread;
 
-use kith_api::folders::{AskFolder, AskFolderWait, Folder, FolderAccess, Folders, MemberProgress};
+use kith_api::folders::{
+    AskFolder, AskFolderWait, AskPreview, Folder, FolderAccess, Folders, MemberProgress,
+};
 use kith_api::op;
 use kith_api::shapes::Shaped;
-use kith_members::ListRole;
 use kith_store::unix_ms;
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::{folder_argument, in_shell};
@@ -14,11 +15,11 @@ use kith_text::{folder_argument, in_shell};
 use super::args::everyday::BackupArgs;
 use super::args::replicas::ReplicaPolicy;
 use super::args::{FolderMode, FolderOptions, OneFolder};
-use super::everyday::{Device, existing, has_other_members, offer_new, resolve, share};
-use super::{control, disks, membership, naming, preview, table};
+use super::everyday::{Device, existing, has_other_members, offer_new, preview, resolve, share};
+use super::{control, disks, membership, naming, table};
 use crate::cli::base::client::Client;
 use crate::cli::base::daemon;
-use crate::cli::base::error::{CliError, Exit};
+use crate::cli::base::error::CliError;
 use crate::cli::base::flags::Flags;
 use crate::cli::base::output::{pretty, print_note};
 use crate::cli::base::terminal_style::{TerminalStyle, print};
@@ -37,9 +38,16 @@ pub fn backup(flags: &Flags, args: &BackupArgs, style: TerminalStyle) -> Result<
     let devices = devices(&client, names)?;
     let folder = existing(&client, dir, true)?;
     if args.dry_run {
-        return preview::backup(flags, dir, folder.as_ref(), args.exclude_caches);
+        let ask = AskPreview {
+            backup: true,
+            exclude_caches: args.exclude_caches,
+            ..AskPreview::default()
+        };
+        return preview(&client, dir, folder, ask);
     }
-    if let Some(folder) = folder.as_ref().filter(|one| args.exclude_caches && !one.exclude_caches) {
+    if let Some(folder) =
+        folder.as_ref().filter(|one| args.exclude_caches && !one.switches.exclude_caches)
+    {
         exclude_caches(&client, folder)?;
     }
     if let Some(path) = paths.first() {
@@ -138,21 +146,6 @@ fn offer(
     devices: &[Device],
     args: &BackupArgs,
 ) -> Result<(), CliError> {
-    let list = client.call(&op::list_members())?;
-    if let Some(me) =
-        list.members.iter().find(|one| one.id == list.me && one.role != ListRole::Admin)
-    {
-        let remedy = format!(
-            "sync the folder with an admin and back it up there, or run there: {PROGRAM} members promote {}",
-            in_shell(&me.name)
-        );
-        return Err(CliError::new(
-            Exit::Failed,
-            "nothing was changed",
-            "only an admin can begin a backup".into(),
-            &remedy,
-        ));
-    }
     let access = FolderAccess::Encrypted;
     if let Some(folder) = known {
         CliError::gravest(devices.iter().map(|one| share(client, &folder, one, access, false)))?;
@@ -173,7 +166,8 @@ fn exclude_caches(client: &Client, folder: &Folder) -> Result<(), CliError> {
             &format!("if that is meant: {KITH} folder set {name} --exclude-caches true"),
         ));
     }
-    let options = FolderOptions { exclude_caches: Some(true), ..FolderOptions::default() };
+    let mut options = FolderOptions::default();
+    options.switches.0.exclude_caches = Some(true);
     control::set(client, &OneFolder { folder: folder.key().to_owned(), json: false }, options)
 }
 

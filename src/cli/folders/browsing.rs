@@ -13,7 +13,6 @@ use kith_text::program::KITH;
 use kith_text::{in_shell, size};
 
 use super::args::ListArgs;
-use super::history::time_ms;
 use super::naming::{inside, path_or_name};
 use super::table::ListingTable;
 use super::{list, matching, replicas};
@@ -21,7 +20,7 @@ use crate::cli::base::client::{Client, Download};
 use crate::cli::base::error::{CliError, Exit};
 use crate::cli::base::output::{pretty, print_note};
 use crate::cli::base::terminal_style::{TerminalStyle, print};
-use crate::cli::base::time_zone::local_zone;
+use crate::cli::base::time_zone::{local_zone, time_ms};
 
 /// The largest page that the daemon gives.
 const PAGE: usize = 1_000;
@@ -189,7 +188,7 @@ fn content_of(client: &Client, path: &str, number: u32) -> Result<Option<String>
 fn content_at(client: &Client, path: &str, at_ms: u64) -> Result<Option<String>, CliError> {
     let ask = AskRestore {
         path: path.into(),
-        at_ms: Some(at_ms),
+        at_ms: Some(at_ms.into()),
         dry_run: true,
         ..AskRestore::default()
     };

@@ -1,11 +1,11 @@
 //! The commands that act on a folder: pause, rescan, confirm, move, purge and others.
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::path::Path;
 
 use kith_api::folders::{
-    Action, AskAboutFolder, AskFolderOptions, AskMoveFolder, AskRescan, AskRevert, Folder,
-    FolderResult, quantity,
+    Action, AskAboutFolder, AskConfirm, AskFolderOptions, AskMoveFolder, AskRescan, AskRevert,
+    AskWithPreview, Folder, FolderResult, quantity,
 };
 use kith_api::op;
 use kith_api::operation::Request;
@@ -17,7 +17,7 @@ use super::args::{FolderOptions, OneFolder};
 use super::membership::MARKER;
 use super::naming::{SANDBOXED, absolute, around, is_missing, name_or_path, whole};
 use super::table::{folder_options, reverted};
-use super::{call_and_print, disks, replicas};
+use super::{call_and_print, disks, lines, replicas};
 use crate::cli::base::client::Client;
 use crate::cli::base::error::{CliError, Exit};
 use crate::cli::base::output::pretty;
@@ -40,8 +40,20 @@ pub fn rescan(client: &Client, one: &OneFolder, verify: bool) -> Result<(), CliE
     act(client, &op::rescan_folder(&ask), one.json, |done| format!("scanned {}", done.name))
 }
 
-pub fn confirm(client: &Client, one: &OneFolder) -> Result<(), CliError> {
-    let ask = about(&whole(client, &one.folder)?);
+pub fn confirm(client: &Client, one: &OneFolder, dry_run: bool, yes: bool) -> Result<(), CliError> {
+    let folder = whole(client, &one.folder)?.key().to_owned();
+    let mut ask = AskConfirm { folder, dry_run: true, shown: None };
+    if dry_run {
+        return show_preview(client, &op::confirm_folder(&ask), one.json);
+    }
+    if !yes && is_attended() {
+        let consequences = client.call(&op::confirm_folder(&ask))?.consequences;
+        if !consequences.is_empty() {
+            prompt::warn_unless_unattended(lines(&consequences).trim_end(), false)?;
+        }
+        ask.shown = Some(consequences);
+    }
+    ask.dry_run = false;
     act(client, &op::confirm_folder(&ask), one.json, |done| match done.count {
         0 => format!("{} had no held changes", done.name),
         count => format!("confirmed {} in {}", quantity(count, "change"), done.name),
@@ -51,7 +63,7 @@ pub fn confirm(client: &Client, one: &OneFolder) -> Result<(), CliError> {
 pub fn revert(client: &Client, one: &OneFolder, dry_run: bool, yes: bool) -> Result<(), CliError> {
     let folder = whole(client, &one.folder)?.key().to_owned();
     let mut ask = AskRevert { folder, dry_run, shown: None, shown_count: None };
-    if !dry_run && !yes && io::stdin().is_terminal() && io::stderr().is_terminal() {
+    if !dry_run && !yes && is_attended() {
         let preview = AskRevert { dry_run: true, ..ask.clone() };
         let plan = client.call(&op::revert_folder(&preview))?;
         if plan.changes.iter().any(|change| change.action != Action::Deleted) {
@@ -98,7 +110,13 @@ pub fn relocate(client: &Client, one: &OneFolder, dir: &Path) -> Result<(), CliE
     Ok(())
 }
 
-pub fn purge(client: &Client, folder: &str, yes: bool, json: bool) -> Result<(), CliError> {
+pub fn purge(
+    client: &Client,
+    folder: &str,
+    dry_run: bool,
+    yes: bool,
+    json: bool,
+) -> Result<(), CliError> {
     if replicas::hosted(client, folder)?.is_some() {
         return Err(CliError::usage(
             "nothing was purged",
@@ -106,33 +124,34 @@ pub fn purge(client: &Client, folder: &str, yes: bool, json: bool) -> Result<(),
             "add --since TIME",
         ));
     }
-    let ask = AskAboutFolder { folder: name_or_path(client, folder)? };
-    if !yes {
-        confirm_purge(&ask.folder)?;
+    let preview = AskWithPreview { folder: name_or_path(client, folder)?, dry_run: true };
+    if dry_run {
+        return show_preview(client, &op::purge_folder(&preview), json);
     }
-    act(client, &op::purge_folder(&ask), json, |done| {
+    if !yes {
+        let consequences = client.call(&op::purge_folder(&preview))?.consequences;
+        prompt::confirm(false, &lines(&consequences), "Delete them?")?;
+    }
+    act(client, &op::purge_folder(&AskWithPreview { dry_run: false, ..preview }), json, |done| {
         let versions = quantity(done.count, "version");
         format!("purged {versions} ({}) from the history of {}", size(done.bytes), done.name)
     })
 }
 
-fn confirm_purge(folder: &str) -> Result<(), CliError> {
-    let what = "nothing was purged";
-    if !io::stdin().is_terminal() {
-        let why = "a purge cannot be undone, and there is no terminal to confirm it";
-        return Err(CliError::usage(what, why, "add --yes"));
-    }
-    let question = format!(
-        "Delete all stored versions of {} on this device? This cannot be undone. [y/N] ",
-        sentence(folder)
-    );
-    let mut reply = String::new();
-    let asked = io::stderr().write_all(question.as_bytes());
-    let replied = asked.and_then(|()| io::stdin().read_line(&mut reply));
-    if replied.is_ok() && matches!(reply.trim().to_lowercase().as_str(), "y" | "yes") {
-        return Ok(());
-    }
-    Err(CliError::new(Exit::Failed, what, "it was not confirmed".into(), ""))
+fn is_attended() -> bool {
+    io::stdin().is_terminal() && io::stderr().is_terminal()
+}
+
+fn show_preview(
+    client: &Client,
+    request: &Request<FolderResult>,
+    json: bool,
+) -> Result<(), CliError> {
+    let describe = |preview: &FolderResult| match &preview.consequences[..] {
+        [] => format!("no file of {} would change\n", sentence(&preview.name)),
+        consequences => lines(consequences),
+    };
+    call_and_print(client, request, json, describe).map(drop)
 }
 
 /// Changes the given options, and prints all options.
@@ -147,25 +166,17 @@ pub fn set(client: &Client, one: &OneFolder, options: FolderOptions) -> Result<(
     if options != FolderOptions::default() {
         let ask = AskFolderOptions {
             folder: folder.key().to_owned(),
-            confirm_deletes: options.confirm_deletes,
             history_max_bytes: options.history_max.map(Into::into),
-            gitignore: options.gitignore,
-            ignore_litter: options.ignore_litter,
-            exclude_caches: options.exclude_caches,
+            switches: options.switches.0,
         };
         client.reply(&op::set_folder(&ask))?;
         folder = around(client, &one.folder)?;
     }
     if one.json {
-        let options = serde_json::json!({
-            "name": folder.name,
-            "path": folder.path,
-            "confirm_deletes": folder.confirm_deletes,
-            "history_max_bytes": folder.history.max_bytes,
-            "gitignore": folder.gitignore,
-            "ignore_litter": folder.ignore_litter,
-            "exclude_caches": folder.exclude_caches,
-        });
+        let mut options = serde_json::json!(folder.switches);
+        options["name"] = folder.name.into();
+        options["path"] = folder.path.into();
+        options["history_max_bytes"] = folder.history.max_bytes.into();
         return print(&pretty(&serde_json::json!(Shaped::new(options))));
     }
     print(&format!("{}: {}\n", sentence(&folder.name), folder_options(&folder)))

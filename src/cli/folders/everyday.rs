@@ -1,12 +1,11 @@
-//! `sync` and `restore`, which only combine the commands of `folder`.
+//! `sync` and `restore`, which choose the operation that their arguments mean.
 
 use std::path::Path;
 use std::time::Duration;
 
 use kith_api::folders::{
-    AskFolder, AskFolderWait, AskOfferDirectory, AskRevert, AskShareFolder, Folder, FolderAccess,
-    FolderActivity, FolderOffer, FolderRefusal, FolderStop, Folders, MemberProgress, Presence,
-    WAIT_TIMEOUT_MS_MAX,
+    AskFolder, AskOfferDirectory, AskPreview, AskShareFolder, Folder, FolderAccess, FolderOffer,
+    FolderStop, Folders, undo_advice,
 };
 use kith_api::op;
 use kith_api::shapes::HexId;
@@ -16,10 +15,10 @@ use kith_text::{device_argument, folder_argument, in_shell};
 
 use super::args::everyday::{RestoreOrRecoverArgs, SyncArgs};
 use super::args::replicas::{RecoverArgs, ReplicaPolicy};
-use super::args::{AcceptArgs, FolderMode, FolderOptions, OneFolder, RestoreArgs};
+use super::args::{AcceptArgs, FolderMode, RestoreArgs};
 use super::naming::{self, absolute};
 use super::sharing::{self, ACCEPT, outcomes};
-use super::{control, history, list, membership, recover};
+use super::{history, lines, list, membership, recover};
 use crate::cli::base::client::{Client, poll};
 use crate::cli::base::error::{CliError, Exit};
 use crate::cli::base::flags::{Flags, ShowLive};
@@ -49,7 +48,12 @@ pub fn sync(flags: &Flags, args: &SyncArgs, style: TerminalStyle) -> Result<(), 
         ));
     }
     let access = FolderAccess::of(!args.read_only);
-    let folder = match existing(&client, dir, false)? {
+    let known = existing(&client, dir, false)?;
+    if args.dry_run {
+        let ask = AskPreview { gitignore: args.mode.gitignore, ..AskPreview::default() };
+        return preview(&client, dir, known, ask);
+    }
+    let folder = match known {
         Some(folder) => {
             check_mode(&folder, args.mode)?;
             if let Some(offer) = offer_for(&client.call(&op::folders())?, dir)? {
@@ -77,6 +81,17 @@ pub fn sync(flags: &Flags, args: &SyncArgs, style: TerminalStyle) -> Result<(), 
     )
 }
 
+/// Shows what other devices would get. `known`: the folder, if the directory is one already.
+pub(super) fn preview(
+    client: &Client,
+    dir: &Path,
+    known: Option<Folder>,
+    ask: AskPreview,
+) -> Result<(), CliError> {
+    let path = known.map_or_else(|| absolute(dir), |folder| Ok(folder.path))?;
+    print(&lines(&client.call(&op::preview_directory(&AskPreview { path, ..ask }))?.consequences))
+}
+
 /// Has the daemon add a directory for these devices.
 pub(super) fn offer_new(
     client: &Client,
@@ -87,13 +102,12 @@ pub(super) fn offer_new(
 ) -> Result<(), CliError> {
     let with = devices.iter().map(|(_, id)| id.0.to_string()).collect();
     let ask = AskOfferDirectory { folder, with, read_only: access == FolderAccess::ReadOnly };
-    let done = client.call(&op::offer_directory(&ask)).map_err(advise_plain)?;
+    let done = client.call(&op::offer_directory(&ask))?;
     // The recovery codes come first, because they cannot be shown again.
     let offered = outcomes(&done.shared, access, accepting(access, ask.folder.gitignore));
     print(&format!("added {}\n{offered}", sentence(&done.shared.name)))?;
     membership::check_added(client, dir, &ask.folder)?;
-    let failed = done.failed.into_iter().map(CliError::from_daemon);
-    CliError::gravest(failed.map(|error| Err(advise_plain(error))))
+    CliError::gravest(done.failed.into_iter().map(CliError::from_daemon).map(Err))
 }
 
 /// Takes the offer for a directory. None if it has none, and may become a new folder.
@@ -135,7 +149,6 @@ fn join_offer(
             ),
         ));
     }
-    let FolderMode { receive_only, confirm_deletes, gitignore, on_demand } = args.mode;
     let accept = AcceptArgs {
         offer: Some(offer.id),
         dir: Some(dir.into()),
@@ -143,9 +156,7 @@ fn join_offer(
         merge: args.merge,
         plain: args.plain,
         policy: ReplicaPolicy::default(),
-        receive_only,
-        gitignore,
-        on_demand,
+        mode: args.mode,
         json: false,
     };
     sharing::accept(client, &accept)?;
@@ -154,12 +165,7 @@ fn join_offer(
             "where a file differs, the later date wins; {KITH} folder conflicts lists the others"
         ));
     }
-    let folder = absolute(dir)?;
-    if confirm_deletes {
-        let options = FolderOptions { confirm_deletes: Some(true), ..FolderOptions::default() };
-        control::set(client, &OneFolder { folder: folder.clone(), json: false }, options)?;
-    }
-    naming::whole(client, &folder).map(Some)
+    naming::whole(client, &absolute(dir)?).map(Some)
 }
 
 fn offer_for(all: &Folders, dir: &Path) -> Result<Option<FolderOffer>, CliError> {
@@ -207,9 +213,12 @@ fn no_offer(client: &Client, dir: &Path) -> Result<CliError, CliError> {
 fn check_mode(folder: &Folder, mode: FolderMode) -> Result<(), CliError> {
     let name = folder_argument(&folder.name, folder.key());
     let missing = [
-        (mode.gitignore && !folder.gitignore, format!("{KITH} folder set {name} --gitignore true")),
         (
-            mode.confirm_deletes && !folder.confirm_deletes,
+            mode.gitignore && !folder.switches.gitignore,
+            format!("{KITH} folder set {name} --gitignore true"),
+        ),
+        (
+            mode.confirm_deletes && !folder.switches.confirm_deletes,
             format!("{KITH} folder set {name} --confirm-deletes true"),
         ),
         (
@@ -300,18 +309,8 @@ pub(super) fn share(
         encrypted,
         plain,
     };
-    let done = client.call(&op::share_folder(&ask)).map_err(advise_plain)?;
-    print(&outcomes(&done, access, accepting(access, folder.gitignore)))
-}
-
-/// The daemon's remedy names a flag of `folder share`.
-fn advise_plain(error: CliError) -> CliError {
-    match error.words().2.contains("--plain") {
-        true => {
-            error.trying(format!("add --plain if it may read this folder, or use {KITH} backup"))
-        }
-        false => error,
-    }
+    let done = client.call(&op::share_folder(&ask))?;
+    print(&outcomes(&done, access, accepting(access, folder.switches.gitignore)))
 }
 
 /// What precedes the folder's name in the command that takes the offer.
@@ -341,25 +340,13 @@ pub fn restore(flags: &Flags, args: &RestoreOrRecoverArgs) -> Result<(), CliErro
             );
         }
         let folder = path.and_then(|path| naming::folder_of(all, path));
-        // Without `--from`, a directory that is missing may only be on a disk that is not mounted.
-        let deleted = folder.filter(|one| {
-            one.stopped == Some(FolderStop::RootMissing)
-                && args.from.is_some()
-                && wanted.to.is_none()
-                && !wanted.dry_run
-                && one.members.iter().any(is_in_reach)
-        });
-        if let Some(folder) = deleted {
-            fetch_again(client, folder)?;
-        } else if let Some(folder) = folder
-            .filter(|one| matches!(one.state, FolderActivity::Missing | FolderActivity::Paused))
-            && let Some(notice) = folder.notices.iter().find(|notice| !notice.fixes.is_empty())
+        let recreate = args.from.is_some();
+        if let Some(folder) =
+            folder.filter(|one| recreate && one.stopped == Some(FolderStop::RootMissing))
         {
-            return Err(CliError::new(
-                Exit::Failed,
-                "nothing was restored",
-                notice.text.clone(),
-                &notice.remedy(),
+            print_note(&format!(
+                "the directory of {} is missing; fetching its files again can take a while",
+                folder.name
             ));
         }
         reconnect::check_members(client, folder.map_or(&all.folders[..], std::slice::from_ref));
@@ -368,17 +355,8 @@ pub fn restore(flags: &Flags, args: &RestoreOrRecoverArgs) -> Result<(), CliErro
             && wanted.version.is_none()
             && !wanted.removed
             && path.is_some_and(Path::is_dir);
-        let at = wanted.at.clone().or((is_copy || deleted.is_some()).then(|| "now".into()));
-        let restored = history::restore(client, &RestoreArgs { at, ..wanted.clone() });
-        let (Err(error), Some(folder)) = (&restored, folder) else { return restored };
-        // The restore may have found a disk that was just plugged in.
-        let all = client.call(&op::folders())?.folders;
-        let folder = all.iter().find(|one| one.key() == folder.key()).unwrap_or(folder);
-        let remedy = missing_history(folder, error).or(deleted.map(|folder| {
-            let dir = in_shell(folder.key());
-            format!("if no other device has them, go on without them: {KITH} folder confirm {dir}")
-        }));
-        return restored.map_err(|error| remedy.into_iter().fold(error, CliError::trying));
+        let at = wanted.at.clone().or(is_copy.then(|| "now".into()));
+        return history::restore(client, &RestoreArgs { at, ..wanted.clone() }, recreate);
     }
     if let Some(source) = args.from.clone() {
         let dir = wanted.to.clone().or(wanted.path.clone());
@@ -429,52 +407,4 @@ pub fn restore(flags: &Flags, args: &RestoreOrRecoverArgs) -> Result<(), CliErro
         "it is in no folder of this device".into(),
         &remedy,
     ))
-}
-
-fn is_in_reach(member: &MemberProgress) -> bool {
-    member.disk().map_or(member.presence != Presence::Offline, |disk| disk.attached)
-}
-
-/// Makes the directory of a folder again, with its current files.
-fn fetch_again(client: &Client, folder: &Folder) -> Result<(), CliError> {
-    let key = folder.key().to_owned();
-    let revert = AskRevert { folder: key.clone(), dry_run: false, shown: None, shown_count: None };
-    client.call(&op::revert_folder(&revert))?;
-    print_note(&format!("fetching the files of {} again", folder.name));
-    let timeout_ms = Some(WAIT_TIMEOUT_MS_MAX);
-    let members = folder.members.iter().filter(|one| is_in_reach(one));
-    let members = members.map(|one| one.id.0.to_string()).collect();
-    let wait = AskFolderWait {
-        folder: Some(key),
-        members,
-        timeout_ms,
-        allow_only_here: true,
-        quick: false,
-    };
-    client.call(&op::wait_for_folders(&wait))?;
-    print_note(&format!("{} is back; checking whether anything else needs a restore", folder.name));
-    Ok(())
-}
-
-fn undo_advice(dir: &str) -> String {
-    format!(
-        "to keep old versions from now on, back it up, if need be to the same disk: {KITH} backup {dir} ~/kith-undo"
-    )
-}
-
-/// The remedy, if a restore has found no version because no history is at hand.
-fn missing_history(folder: &Folder, error: &CliError) -> Option<String> {
-    let lacks = [
-        FolderRefusal::NoVersion,
-        FolderRefusal::NoVersionInReach,
-        FolderRefusal::NothingAtThatTime,
-    ];
-    let is_lack = lacks.iter().any(|lack| error.words().1 == lack.to_string());
-    let away = folder.members.iter().find(|one| one.disk().is_some_and(|disk| !disk.attached));
-    match away {
-        Some(disk) if is_lack || error.words().2.is_empty() => {
-            Some(format!("plug in {}, which has the old versions", disk.label))
-        }
-        _ => (is_lack && folder.members.is_empty()).then(|| undo_advice(&in_shell(folder.key()))),
-    }
 }

@@ -2,23 +2,19 @@
 
 use std::path::Path;
 
-use jiff::Timestamp;
 use kith_api::folders::{AskRestore, quantity};
 use kith_api::op;
 use kith_api::shapes::Shaped;
-use kith_text::{escape, first_few};
+use kith_text::escape;
 
 use super::args::RestoreArgs;
-use super::naming::{
-    self, SANDBOXED, absolute, around, inside, is_missing, name_or_path, path_or_name,
-};
-use super::time::parse_time;
-use super::{call_and_print, control, matching, print_answer, selection, table};
+use super::naming::{SANDBOXED, absolute, around, inside, is_missing, name_or_path, path_or_name};
+use super::{call_and_print, control, matching, print_answer, table};
 use crate::cli::base::client::Client;
 use crate::cli::base::error::{CliError, Exit};
 use crate::cli::base::output::{pretty, print_note};
 use crate::cli::base::terminal_style::{TerminalStyle, print};
-use crate::cli::base::time_zone::local_zone;
+use crate::cli::base::time_zone::{local_zone, time_ms};
 
 pub fn versions(
     client: &Client,
@@ -79,9 +75,22 @@ pub fn log(
     Ok(())
 }
 
-pub fn restore(client: &Client, args: &RestoreArgs) -> Result<(), CliError> {
-    // All paths are restored to one moment.
-    let at_ms = args.at.as_deref().map(time_ms).transpose()?;
+/// `recreate`: as in [`AskRestore`].
+pub fn restore(client: &Client, args: &RestoreArgs, recreate: bool) -> Result<(), CliError> {
+    let ask = AskRestore {
+        path: String::new(),
+        removed: args.removed,
+        version: args.version,
+        id: args.id.clone(),
+        // All paths are restored to one moment.
+        at_ms: args.at.as_deref().map(time_ms).transpose()?.map(Into::into),
+        to: args.to.as_deref().map(absolute).transpose()?,
+        recreate,
+        dry_run: args.dry_run,
+    };
+    let restore = |path, heading: &str| {
+        restore_path(client, &AskRestore { path, ..ask.clone() }, heading, args.json)
+    };
     let has_found = match &args.path {
         Some(path) if args.from_read_only => {
             return control::restore_from_read_only(
@@ -93,12 +102,10 @@ pub fn restore(client: &Client, args: &RestoreArgs) -> Result<(), CliError> {
         Some(path) => {
             let mut has_found = false;
             let paths = matching::all(client, path)?.into_iter();
-            CliError::gravest(paths.map(|path| {
-                restore_path(client, path, "", at_ms, args).map(|found| has_found |= found)
-            }))?;
+            CliError::gravest(paths.map(|path| restore(path, "").map(|found| has_found |= found)))?;
             has_found
         }
-        None => restore_all(client, args)?,
+        None => restore_all(client, restore)?,
     };
     if !has_found {
         let why = "nothing is reported as changed by a removed device".into();
@@ -108,7 +115,10 @@ pub fn restore(client: &Client, args: &RestoreArgs) -> Result<(), CliError> {
 }
 
 /// Undoes the changes of removed devices in all folders. Returns whether any folder has such changes.
-fn restore_all(client: &Client, args: &RestoreArgs) -> Result<bool, CliError> {
+fn restore_all(
+    client: &Client,
+    restore: impl Fn(String, &str) -> Result<bool, CliError>,
+) -> Result<bool, CliError> {
     let mut folders = client.call(&op::folders())?.folders;
     // A folder without a report may have files that were edited since.
     folders.retain(|folder| {
@@ -117,7 +127,7 @@ fn restore_all(client: &Client, args: &RestoreArgs) -> Result<bool, CliError> {
     let mut result = Ok(false);
     for folder in folders {
         let heading = format!("{}:\n", escape(&folder.name));
-        result = match restore_path(client, folder.path, &heading, None, args) {
+        result = match restore(folder.path, &heading) {
             Ok(has_found) => result.map(|earlier| earlier || has_found),
             // One folder that fails must not keep the others from being restored.
             Err(error) => Err(CliError::silent(error.report())),
@@ -129,59 +139,31 @@ fn restore_all(client: &Client, args: &RestoreArgs) -> Result<bool, CliError> {
 /// Returns false, and prints nothing, if `--removed` finds nothing here.
 fn restore_path(
     client: &Client,
-    path: String,
+    ask: &AskRestore,
     heading: &str,
-    at_ms: Option<u64>,
-    args: &RestoreArgs,
+    json: bool,
 ) -> Result<bool, CliError> {
-    let ask = AskRestore {
-        path,
-        removed: args.removed,
-        version: args.version,
-        id: args.id.clone(),
-        at_ms,
-        to: args.to.as_deref().map(absolute).transpose()?,
-        dry_run: args.dry_run,
-    };
-    let reply = client.reply(&op::restore_file(&ask))?;
+    let reply = client.reply(&op::restore_file(ask))?;
     let report = reply.body()?;
-    let is_in_doubt = !(report.unasked.is_empty() && report.undated.is_empty());
-    if ask.at_ms.is_some() && is_in_doubt && !args.json {
-        print_note("warning: changes that had not reached this device by that time may be missing");
-    }
     let paths = report.restored + report.deleted + report.unchanged + report.failed + report.edited;
-    if args.removed && paths == 0 {
+    if ask.removed && paths == 0 {
         return Ok(false);
     }
-    print_answer(&reply, args.json, |report| {
-        format!("{heading}{}", table::restored(&ask, report))
-    })?;
+    print_answer(&reply, json, |report| format!("{heading}{}", table::restored(ask, report)))?;
+    if !json {
+        report.consequences.iter().for_each(|line| print_note(&format!("warning: {line}")));
+    }
     if report.failed > 0 {
-        let tense = if args.dry_run { "cannot" } else { "could not" };
+        let tense = if ask.dry_run { "cannot" } else { "could not" };
         let what = format!("{} {tense} be restored", quantity(report.failed, "path"));
-        return Err(CliError::new(Exit::Failed, what, String::new(), "").in_json(args.json));
+        let remedy = &report.advice.unwrap_or_default();
+        return Err(CliError::new(Exit::Failed, what, String::new(), remedy).in_json(json));
     }
-    if ask.to.is_some() {
-        let folders = naming::list(client)?;
-        let left_out = Vec::from_iter(selection::private_below(&folders, &[ask.path]));
-        if !left_out.is_empty() {
-            let names = first_few(&left_out);
-            print_note(&format!(
-                "warning: the copy lacks what is excluded on this device: {names}"
-            ));
-        }
-    }
-    if report.restored > 0 && !args.dry_run && args.to.as_deref().is_some_and(is_missing) {
+    let is_invisible = ask.to.as_ref().is_some_and(|to| is_missing(to.as_ref()));
+    if report.restored > 0 && !ask.dry_run && is_invisible {
         let what = "the restored files are not visible";
         let remedy = "choose a directory that the daemon can see";
         return Err(CliError::new(Exit::Failed, what, SANDBOXED.into(), remedy));
     }
     Ok(true)
-}
-
-pub fn time_ms(text: &str) -> Result<u64, CliError> {
-    parse_time(text, Timestamp::now(), &local_zone()).map_err(|error| {
-        let remedy = "write it like \"2h ago\", yesterday, \"2026-12-24 14:30\" or @1798122600";
-        CliError::usage(&format!("invalid time: {text}"), &error.to_string(), remedy)
-    })
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use kith_api::folders::{AskAboutFolder, AskFolder, AskLeaveFolder, Folder, FolderTickets};
+use kith_api::folders::{AskAboutFolder, AskFolder, AskWithPreview, Folder, FolderTickets};
 use kith_api::op;
 use kith_text::program::KITH;
 use kith_text::{first_few, folder_argument};
@@ -86,7 +86,7 @@ pub(super) fn check_added(client: &Client, dir: &Path, ask: &AskFolder) -> Resul
         return warn_of_directory(client, &ask.path);
     }
     let left = client
-        .call(&op::leave_folder(&AskLeaveFolder { folder: ask.path.clone(), dry_run: false }));
+        .call(&op::leave_folder(&AskWithPreview { folder: ask.path.clone(), dry_run: false }));
     let remedy = match left {
         Ok(_) => "choose a directory that the daemon can see",
         Err(_) => &format!(
@@ -134,7 +134,7 @@ pub fn leave(client: &Client, folder: &str, dry_run: bool) -> Result<(), CliErro
         Exit::Usage => error.ending(Exit::Failed),
         _ => error,
     })?;
-    let ask = AskLeaveFolder { folder: found.key().to_owned(), dry_run };
+    let ask = AskWithPreview { folder: found.key().to_owned(), dry_run };
     let left = client.call(&op::leave_folder(&ask))?;
     let done = if dry_run { "would leave" } else { "left" };
     print(&format!("{done} the folder; its files stay in {}\n", sentence(&left.path)))?;

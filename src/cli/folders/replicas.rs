@@ -8,6 +8,7 @@ use kith_api::folders::{
     ReplicaResults,
 };
 use kith_api::op;
+use kith_api::times::local_time;
 use kith_store::replicas::ReplicaError;
 use kith_text::program::KITH;
 use kith_text::{device_argument, folder_argument, quantity, size};
@@ -18,14 +19,13 @@ use super::call_and_print;
 use super::naming::{absolute, lookup, whole};
 use super::sharing::new_code;
 use super::table::{hosted_policy, replica_results};
-use super::time::parse_time;
 use crate::cli::base::client::{Client, poll};
 use crate::cli::base::error::{CliError, Exit};
 use crate::cli::base::output::print_note;
 use crate::cli::base::prompt;
 use crate::cli::base::terminal_style::{print, print_aside};
-use crate::cli::base::time_zone::local_zone;
-use crate::cli::base::words::{local_time, sentence};
+use crate::cli::base::time_zone::{local_zone, time_ms};
+use crate::cli::base::words::sentence;
 
 /// How long the folders may take to learn of a removal.
 const REMOVAL_KNOWN_IN: Duration = Duration::from_secs(1);
@@ -276,21 +276,23 @@ pub fn purge(
     json: bool,
 ) -> Result<(), CliError> {
     let what = "nothing was purged";
-    let since_ms = parse_time(since, jiff::Timestamp::now(), &local_zone()).map_err(|error| {
-        CliError::usage("invalid --since", &error.to_string(), "write '2d ago' or 2026-05-01")
-    })?;
+    let since_ms = time_ms(since)?;
     let all = client.call(&op::folders())?;
     let has_disk = |folder: &&Folder| folder.members.iter().any(|one| one.disk().is_some());
     let request = |dry_run| match (
         hosted_named(&all, folder)?,
         lookup(&all.folders, folder).ok().filter(has_disk),
     ) {
-        (Some(HostedReplica { id, .. }), _) => {
-            Ok(op::purge_hosted_replica(&AskPurgeHosted { id: id.clone(), since_ms, dry_run }))
-        }
-        (None, Some(folder)) => {
-            Ok(op::purge_disks(&AskPurgeDisks { folder: folder.key().into(), since_ms, dry_run }))
-        }
+        (Some(HostedReplica { id, .. }), _) => Ok(op::purge_hosted_replica(&AskPurgeHosted {
+            id: id.clone(),
+            since_ms: since_ms.into(),
+            dry_run,
+        })),
+        (None, Some(folder)) => Ok(op::purge_disks(&AskPurgeDisks {
+            folder: folder.key().into(),
+            since_ms: since_ms.into(),
+            dry_run,
+        })),
         (None, None) => Err(CliError::usage(
             what,
             "--since is for an encrypted replica that this device stores",

@@ -188,7 +188,7 @@ fn verdict(freed: &Freed, kept: u64, what: &str, remedy: &str) -> Result<(), Cli
 }
 
 /// The excluded and private paths below some others.
-pub fn private_below(folders: &[Folder], paths: &[String]) -> BTreeSet<String> {
+fn private_below(folders: &[Folder], paths: &[String]) -> BTreeSet<String> {
     let paths = BTreeSet::from_iter(paths.iter().map(Path::new));
     let all = folders.iter().flat_map(|one| {
         one.excluded.iter().chain(&one.withheld).map(|path| Path::new(&one.path).join(path))

@@ -14,7 +14,7 @@ use kith_text::program::{KITH, PROGRAM};
 use kith_text::{device_argument, escape, first_few, folder_argument, in_shell, size};
 
 use super::args::replicas::ReplicaPolicy;
-use super::args::{AcceptArgs, OneFolder, ShareArgs};
+use super::args::{AcceptArgs, FolderMode, OneFolder, ShareArgs};
 use super::membership::{MARKER, warn_of_directory};
 use super::naming::{SANDBOXED, absolute, around, is_missing, whole};
 use super::recover::source::CODE_TITLE;
@@ -191,13 +191,8 @@ pub fn members(client: &Client, one: &OneFolder, style: TerminalStyle) -> Result
 }
 
 pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
-    let AcceptArgs {
-        receive_only,
-        gitignore,
-        on_demand,
-        policy: ReplicaPolicy { keep_s, max_bytes },
-        ..
-    } = *args;
+    let FolderMode { receive_only, confirm_deletes, gitignore, on_demand } = args.mode;
+    let ReplicaPolicy { keep_s, max_bytes } = args.policy;
     let path = args.dir.as_deref().map(absolute).transpose()?;
     let parent = path.is_none().then(|| absolute(Path::new("."))).transpose()?;
     if path.is_none() {
@@ -216,6 +211,7 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
                 keep_s: keep_s.map(Into::into),
                 max_bytes: max_bytes.map(Into::into),
                 receive_only,
+                confirm_deletes,
                 gitignore,
                 on_demand,
                 select: Vec::new(),

@@ -56,7 +56,7 @@ fn an_unknown_name_or_an_impossible_date_reaches_no_folder() {
         dry_run: false,
         json: false,
     };
-    assert_eq!(history::restore(&client, &args).unwrap_err().exit(), Exit::Usage);
+    assert_eq!(history::restore(&client, &args, false).unwrap_err().exit(), Exit::Usage);
     assert_eq!(asked(&fake), [""; 0]);
 }
 

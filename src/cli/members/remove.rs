@@ -13,15 +13,14 @@ use crate::cli::base::error::{CliError, Exit};
 use crate::cli::base::flags::Flags;
 use crate::cli::base::output::pretty;
 use crate::cli::base::terminal_style::{print, print_aside};
-use crate::cli::base::time_zone::local_zone;
+use crate::cli::base::time_zone::time_ms;
 use crate::cli::base::{daemon, prompt};
 use crate::cli::folders::last_copies;
 use crate::cli::folders::replicas::after_removal;
-use crate::cli::folders::time::parse_time;
 
 /// Removes devices after a confirmation, and reports who enforces that.
 pub fn remove(flags: &Flags, args: &RemoveArgs) -> Result<(), CliError> {
-    let since_ms = args.since.as_deref().map(since).transpose()?;
+    let since_ms = args.since.as_deref().map(time_ms).transpose()?;
     let client = Client::to(daemon::find(flags)?);
     let terms = AskRemoveMember {
         who: String::new(),
@@ -139,10 +138,4 @@ fn report(client: &Client, mut removed: Vec<RemovedMember>, json: bool) -> Resul
     }
     print(&removed.iter().map(table::removal).collect::<String>())?;
     after_removal(client)
-}
-
-fn since(text: &str) -> Result<u64, CliError> {
-    parse_time(text, jiff::Timestamp::now(), &local_zone()).map_err(|error| {
-        CliError::usage("invalid --since", &error.to_string(), "write '2d ago' or 2026-05-01")
-    })
 }

@@ -1,5 +1,6 @@
 //! The events and effects of the core of folders.
 
+use crate::switches::Switches;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -44,8 +45,7 @@ pub struct OpenFolder {
     /// Whether this node sends no changes of its own to other members.
     pub receive_only: bool,
     pub paused: bool,
-    /// Whether mass changes wait for confirmation.
-    pub confirm_deletes: bool,
+    pub switches: Switches,
     /// The index, as saved by an earlier run.
     pub index: Index,
     /// The rest of the saved state.
@@ -256,10 +256,10 @@ pub enum Event {
     Pause(FolderId),
     /// The daemon is about to stop: send the paced files, and save the state.
     Flush,
-    /// The option that holds mass changes was set.
-    ConfirmDeletes {
+    /// The user has set options.
+    Switches {
         folder: FolderId,
-        on: bool,
+        switches: Switches,
     },
     Command {
         folder: FolderId,

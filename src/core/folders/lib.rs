@@ -54,6 +54,7 @@ pub mod sqlite;
 pub mod stall;
 pub mod state;
 pub mod status;
+pub mod switches;
 pub mod ticket;
 mod transfers;
 mod uploads;
@@ -420,8 +421,8 @@ impl Folders {
                 self.tell(id, out, |folder, turn| folder.halt(Absence::Paused, turn))
             }
             Event::Flush => self.on_all(out, Folder::flush),
-            Event::ConfirmDeletes { folder, on } => {
-                self.tell(folder, out, |folder, _| folder.set_confirm_deletes(on))
+            Event::Switches { folder, switches } => {
+                self.tell(folder, out, |folder, _| folder.switches = switches)
             }
             Event::Command { folder, job, command } => {
                 if self

@@ -36,6 +36,8 @@ pub enum Destination {
 pub struct AcceptMode {
     /// Whether this node publishes no changes.
     pub receive_only: bool,
+    /// Whether mass changes wait for confirmation.
+    pub confirm_deletes: bool,
     /// Whether `.gitignore` files apply.
     pub gitignore: bool,
     /// What is kept here from the start.
@@ -48,7 +50,7 @@ impl FolderStore {
         &self,
         offer: &Offer,
         to: &Destination,
-        AcceptMode { receive_only, gitignore, selection }: AcceptMode,
+        AcceptMode { receive_only, confirm_deletes, gitignore, selection }: AcceptMode,
         may_overlap: BTreeSet<FolderId>,
     ) -> Result<Folder, AddError> {
         let path = match to {
@@ -63,7 +65,7 @@ impl FolderStore {
             key: offer.key,
             path,
             receive_only,
-            confirm_deletes: false,
+            confirm_deletes,
             gitignore,
             selection,
             create: true,

@@ -11,6 +11,7 @@ use kith_folders::index::FolderPath;
 use kith_folders::scan::ScanConditions;
 use kith_folders::state::{DamageState, FolderState};
 use kith_folders::status::StopReason;
+use kith_folders::switches::{SwitchChanges, Switches};
 use kith_folders::{FOLDERS_MAX, FolderId, FolderKey};
 use kith_os::{Dir, canonical, is_writable, name, path_bytes, private, rename, unless_gone};
 use kith_pieces::names::{check_path, portable_path};
@@ -430,13 +431,34 @@ impl FolderStore {
         Ok(self.existing(id)?.change_options(change)?)
     }
 
-    /// What a folder ignores besides its rules. This does not block.
-    pub fn ignoring(&self, id: &FolderId) -> Ignoring {
-        self.site(id).map(|site| *site.ignoring.lock()).unwrap_or_default()
+    /// This does not block.
+    pub fn switches(&self, id: &FolderId) -> Switches {
+        self.site(id).map(|site| site.switches()).unwrap_or_default()
+    }
+
+    /// Returns the new conditions for scans, if what is ignored was set.
+    pub fn set_switches(
+        &self,
+        id: &FolderId,
+        changes: SwitchChanges,
+    ) -> Result<Option<Arc<ScanConditions>>, AddError> {
+        let switches = self.switches(id).with(changes);
+        self.set_options(id, |options| {
+            options.switches = switches;
+            options.confirm_deletes = switches.confirm_deletes;
+            options.backup.excludes_caches = switches.exclude_caches;
+        })?;
+        let SwitchChanges { gitignore, ignore_litter, .. } = changes;
+        // A member may have set `gitignore` meanwhile.
+        let change = |ignoring: &mut Ignoring| {
+            ignoring.gitignore = gitignore.unwrap_or(ignoring.gitignore);
+            ignoring.litter = ignore_litter.unwrap_or(ignoring.litter);
+        };
+        gitignore.or(ignore_litter).map(|_| self.set_ignoring(id, change)).transpose()
     }
 
     /// Changes what a folder ignores besides its rules. Nothing changes unless it is saved.
-    pub fn set_ignoring(
+    pub(super) fn set_ignoring(
         &self,
         id: &FolderId,
         change: impl FnOnce(&mut Ignoring),

@@ -92,7 +92,7 @@ pub use self::held_back::HeldBack;
 use self::history::History;
 pub use self::leftovers::{FoundFile, Leftovers, LostVersion, TrashedFile};
 pub use self::offers::{OFFERS_FILE, OffersFile};
-pub use self::preview::{BackupPreview, Omission, PreviewRules};
+pub use self::preview::{Omission, Preview};
 pub use self::rules_file::RulesFile;
 use self::scanner::Scanner;
 pub use self::selecting::Choice;
@@ -210,7 +210,7 @@ impl FolderStore {
     pub fn recall(&self, id: &FolderId) -> io::Result<OpenFolder> {
         let site = self.site_or_error(id)?;
         let tables = site.tables();
-        let Options { paused, confirm_deletes, .. } = self.options(id);
+        let paused = self.options(id).paused;
         if tables.item::<Options>(id, Item::Options).map_err(io::Error::other)?.is_none()
             && let Err(error) = tables.put_item(id, Item::Options, &Options::default())
         {
@@ -236,7 +236,7 @@ impl FolderStore {
                 name: site.folder.name.clone(),
                 receive_only,
                 paused,
-                confirm_deletes,
+                switches: site.switches(),
                 index: tables.index(id)?,
                 state,
                 members: tables.members(id)?,
@@ -544,10 +544,10 @@ impl FolderStore {
     }
 
     /// Removes all stored versions at and below a path. Returns their number and size.
-    pub fn purge(&self, id: &FolderId, path: &str) -> io::Result<(u64, u64)> {
+    pub fn purge(&self, id: &FolderId, path: &str, dry_run: bool) -> io::Result<(u64, u64)> {
         let site = self.site_or_error(id)?;
         spare::release(&site);
-        History(&site).purge(path)
+        History(&site).purge(path, dry_run)
     }
 
     /// The latest changes at and below a path, newest first.

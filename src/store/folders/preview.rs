@@ -1,14 +1,19 @@
-//! What a backup of a directory would have, and what it would leave out. Nothing is written.
+//! What a folder at a directory would sync or back up, and what it would leave out. Nothing is
+//! written.
 
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use kith_folders::filter::{Filter, GIT_EXCLUDE_FILE, GIT_RULES_FILE, Ignorer, RULES_FILE};
+use kith_folders::filter::{
+    Filter, GIT_EXCLUDE_FILE, GIT_RULES_FILE, Ignorer, Ignoring, RULES_FILE,
+};
 use kith_folders::index::join;
+use kith_folders::switches::Switches;
 use kith_os::{Dir, Faults, Meta, name, unless_gone};
 use kith_pieces::names::{check_path, portable};
 
+use super::FolderStore;
 use super::caches::is_cache;
 use super::guard::resolved;
 use super::held_back::read_rules;
@@ -20,7 +25,7 @@ const LISTED_MAX: usize = 1_000;
 /// A directory that is left out is measured down to this depth.
 const DEPTH_MAX: usize = 256;
 
-/// A file or directory that a backup does not have.
+/// A file or directory that stays here.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Omission {
     /// Untrusted text, as is the reason.
@@ -30,7 +35,7 @@ pub struct Omission {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct BackupPreview {
+pub struct Preview {
     /// Number and size of the files and links.
     pub files: u64,
     pub bytes: u64,
@@ -38,42 +43,36 @@ pub struct BackupPreview {
     pub left_out: u64,
     pub left_out_bytes: u64,
     pub largest_left_out: Vec<Omission>,
-    /// Number of those that would make the backup incomplete, and the first of them.
+    /// Number of those that would make a copy incomplete, and the first of them.
     pub unreadable: u64,
     pub first_unreadable: Vec<Omission>,
-}
-
-/// What a backup leaves out besides that which the rule files name.
-#[derive(Clone, Debug, Default)]
-pub struct PreviewRules {
-    pub ignores_litter: bool,
-    pub follows_gitignore: bool,
-    pub excludes_caches: bool,
-    /// The excluded and private paths of the folder.
-    pub excluded: BTreeSet<String>,
-    /// The settings and keys of this user's nodes.
-    pub own: Vec<PathBuf>,
 }
 
 struct Walk<'a> {
     root: &'a Path,
     filter: Filter,
     excludes_caches: bool,
-    preview: BackupPreview,
+    preview: Preview,
 }
 
-impl BackupPreview {
-    /// Walks a directory.
-    pub fn of(dir: &Path, rules: PreviewRules) -> io::Result<BackupPreview> {
-        let PreviewRules { ignores_litter, follows_gitignore, excludes_caches, excluded, own } =
-            rules;
+impl FolderStore {
+    /// Walks a directory. `excluded`: the excluded and private paths of its folder.
+    pub fn preview(
+        &self,
+        dir: &Path,
+        switches: Switches,
+        excluded: BTreeSet<String>,
+    ) -> io::Result<Preview> {
         let mut filter = Filter::default();
-        (filter.ignoring.litter, filter.ignoring.gitignore) = (ignores_litter, follows_gitignore);
+        filter.ignoring =
+            Ignoring { gitignore: switches.gitignore, litter: switches.ignore_litter };
         filter.selection.excluded = excluded;
         let root = &kith_os::canonical(dir)?;
         let inside = |path: &PathBuf| paths::shared(resolved(path).strip_prefix(root).ok()?).ok();
-        filter.private.extend(own.iter().filter_map(inside).map(|path| path.to_ascii_lowercase()));
-        let mut walk = Walk { root, filter, excludes_caches, preview: BackupPreview::default() };
+        let own = self.0.shared.private.iter().filter_map(inside);
+        filter.private.extend(own.map(|path| path.to_ascii_lowercase()));
+        let excludes_caches = switches.exclude_caches;
+        let mut walk = Walk { root, filter, excludes_caches, preview: Preview::default() };
         walk.list(&Dir::open(root, &Faults::default())?, "")?;
         keep_largest(&mut walk.preview.largest_left_out);
         Ok(walk.preview)
@@ -132,7 +131,7 @@ impl Walk<'_> {
                 None => return Ok(()),
             }
         };
-        let BackupPreview { left_out, left_out_bytes, largest_left_out, .. } = &mut self.preview;
+        let Preview { left_out, left_out_bytes, largest_left_out, .. } = &mut self.preview;
         let bytes = size_of(dir, name, &meta, 0);
         *left_out += 1;
         *left_out_bytes += bytes;

@@ -11,6 +11,7 @@ use kith_folders::filter::{Ignoring, Selection};
 use kith_folders::git::GitDirs;
 use kith_folders::safety::Safety;
 use kith_folders::state::FolderState;
+use kith_folders::switches::Switches;
 use kith_folders::{FolderId, OWN_DIRECTORY};
 use kith_mesh::NodeId;
 use kith_os::watch::Watcher;
@@ -54,6 +55,9 @@ pub struct Options {
     pub frees_space: BTreeMap<String, bool>,
     #[serde(skip)]
     pub backup: BackupOptions,
+    /// Read them with [`Site::switches`].
+    #[serde(skip)]
+    pub(super) switches: Switches,
 }
 
 /// The options of a folder that exists for its backups.
@@ -72,6 +76,7 @@ impl Options {
         (*on_demand, *included) = tables.item(id, Item::Selection)?.unwrap_or_default();
         (*freed, options.frees_space) = tables.item(id, Item::Freed)?.unwrap_or_default();
         options.backup = tables.item(id, Item::Backup)?.unwrap_or_default();
+        options.switches = tables.json_item(id, Item::Switches)?.unwrap_or_default();
         // An older version may have excluded a path since.
         included.retain(|path| !excluded.contains(path));
         freed.retain(|path| !excluded.contains(path) && !included.contains(path));
@@ -79,13 +84,14 @@ impl Options {
     }
 
     /// The items that must be saved together.
-    pub(super) fn items(&self) -> [(Item, Vec<u8>); 4] {
+    pub(super) fn items(&self) -> [(Item, Vec<u8>); 5] {
         let Selection { included, on_demand, freed, .. } = &self.selection;
         [
             (Item::Options, encode(self)),
             (Item::Selection, encode(&(on_demand, included))),
             (Item::Freed, encode(&(freed, &self.frees_space))),
             (Item::Backup, encode(&self.backup)),
+            (Item::Switches, serde_json::to_vec(&self.switches).expect("it has only booleans")),
         ]
     }
 }
@@ -253,6 +259,17 @@ impl Site {
         self.tables().put_items(&self.id, &options.items())?;
         *self.options.lock() = options;
         Ok(())
+    }
+
+    /// The first switches have places of their own in released formats. This does not block.
+    pub fn switches(&self) -> Switches {
+        let Ignoring { gitignore, litter } = *self.ignoring.lock();
+        let options = self.options.lock();
+        let mut switches = options.switches;
+        switches.confirm_deletes = options.confirm_deletes;
+        switches.exclude_caches = options.backup.excludes_caches;
+        (switches.gitignore, switches.ignore_litter) = (gitignore, litter);
+        switches
     }
 
     /// For how many milliseconds daemons have run with this folder. Setting the clock does not change this.

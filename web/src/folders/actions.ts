@@ -5,13 +5,13 @@ import { browseButton } from "../browse";
 import { confirmed, type Field, formDialog, sheet, textIn } from "../dialog";
 import { h } from "../dom";
 import { failureOf } from "../failure";
-import { call } from "../operations";
+import { call, read } from "../operations";
 import { withReplicas } from "../replicas/load";
-import type { Folder, FolderFix, FolderResult, FolderWaited, Reverted } from "../shapes";
+import type { Folder, FolderFix, FolderResult, FolderWaited } from "../shapes";
 import { attempt, failed, said } from "../toast";
-import { capitalized, count, size, visible } from "../words";
+import { count, size, visible } from "../words";
 import { openHistory } from "./load";
-import { revertLine } from "./words";
+import { sentences } from "./words";
 
 export type Action = (folder: Folder, changed: () => void) => unknown;
 
@@ -20,8 +20,6 @@ const WAIT_MS = 60_000;
 export const RECEIVE_ONLY: Field = { name: "receive_only", label: "Receive only: do not send changes made here", kind: "check" };
 const CONFIRM_DELETES: Field = { name: "confirm_deletes", label: "Hold mass deletions and rewrites until they are confirmed", kind: "check" };
 const GITIGNORE: Field = { name: "gitignore", label: "Also ignore what .gitignore files name", kind: "check" };
-const IGNORE_LITTER: Field = { name: "ignore_litter", label: "Ignore .DS_Store, Thumbs.db, editor locks and similar files", kind: "check" };
-const SWITCHES = ["confirm_deletes", "gitignore", "ignore_litter"] as const;
 export const FOLDER_OPTIONS = [RECEIVE_ONLY, CONFIRM_DELETES];
 
 const nameOf = (folder: Folder): string => visible(folder.name, 80);
@@ -40,37 +38,33 @@ export const resume = simple("resume", "resumed");
 export const rescan = simple("rescan", "scanned");
 const dismiss = simple("dismiss", "alerts dismissed");
 
-const confirm: Action = async (folder, changed) => {
-  const isConfirmed = folder.stopped === "root_missing"
-    ? confirmed(`Delete all files of ${nameOf(folder)}?`, "The folder's directory is missing here. All its files will be deleted on all devices.", "Delete on all devices")
-    : confirmed(`Confirm the changes in ${nameOf(folder)}?`, `${count(folder.local_changes, "held change")}, including deletions, will be applied on all devices.`, "Confirm");
-  if (!(await isConfirmed)) return;
-  await control("confirm", { folder: folder.path }, changed, (done) => `Confirmed ${count(done.count, "change")}`);
+/** Asks with the consequences that the daemon names. Returns its preview if the user agrees. */
+async function agreed<Preview extends { consequences?: string[] }>(title: string, action: string, request: Promise<Preview>, lead = ""): Promise<Preview | undefined> {
+  const preview = await request.catch(failed);
+  if (!preview) return undefined;
+  const words = [lead, ...sentences(preview.consequences)].join(" ").trim();
+  return (await confirmed(title, words || "No file changes.", action)) ? preview : undefined;
+}
+
+const confirm: Action = async ({ name, path: folder }, changed) => {
+  const preview = await agreed(`Confirm the changes in ${visible(name, 80)}?`, "Apply on all devices", call("folders/confirm", { folder, dry_run: true }));
+  if (preview) await control("confirm", { folder, shown: preview.consequences ?? [] }, changed, (done) => `Confirmed ${count(done.count, "change")}`);
 };
 
-const revert: Action = async (folder, changed) => {
-  const plan = await post<Reverted>("folders/revert", { folder: folder.path, dry_run: true }).catch(failed);
-  if (!plan) return;
-  const words = `This discards ${revertLine(plan)}. The other devices' files are downloaded, and local files go to the history.`;
-  if (!(await confirmed(`Revert ${nameOf(folder)}?`, words, "Revert"))) return;
-  const ask = { folder: folder.path, shown: plan.changes, shown_count: plan.count };
-  await attempt(post<Reverted>("folders/revert", ask), (done) => `Reverting ${revertLine(done)}`);
-  changed();
+const revert: Action = async ({ name, path: folder }, changed) => {
+  const preview = await agreed(`Revert ${visible(name, 80)}?`, "Revert", call("folders/revert", { folder, dry_run: true }));
+  if (preview) await control("revert", { folder, shown: preview.changes, shown_count: preview.count }, changed, (done) => `Reverting ${count(done.count, "local change")}`);
 };
 
-export const purge: Action = async (folder, changed) => {
-  const words = `All stored versions on this device (${size(folder.history.bytes)}) are deleted, including deleted files. This cannot be undone.`;
-  if (!(await confirmed(`Purge the history of ${nameOf(folder)}?`, words, "Purge"))) return;
-  await control("purge", { folder: folder.path }, changed, (done) => `Purged ${count(done.count, "version")} (${size(done.bytes)})`);
+export const purge: Action = async ({ name, path: folder }, changed) => {
+  const preview = await agreed(`Purge the history of ${visible(name, 80)}?`, "Purge", call("folders/purge", { folder, dry_run: true }));
+  if (preview) await control("purge", { folder }, changed, (done) => `Purged ${count(done.count, "version")} (${size(done.bytes)})`);
 };
 
-export const leave: Action = async (folder, changed) => {
-  const preview = await call("folders/leave", { folder: folder.path, dry_run: true }).catch(failed);
-  if (!preview) return;
-  const consequences = preview.consequences.map((line) => `${capitalized(visible(line, 600))}.`);
-  const words = ["This device stops syncing the folder. Its files stay here.", ...consequences].join(" ");
-  if (!(await confirmed(`Remove ${nameOf(folder)} from kith?`, words, "Remove"))) return;
-  await control("leave", { folder: folder.path }, changed, () => `Removed ${nameOf(folder)}; its files were kept`);
+export const leave: Action = async ({ name, path: folder }, changed) => {
+  const lead = "This device stops syncing the folder. Its files stay here.";
+  const preview = await agreed(`Remove ${visible(name, 80)} from kith?`, "Remove", call("folders/leave", { folder, dry_run: true }), lead);
+  if (preview) await control("leave", { folder }, changed, () => `Removed ${visible(name, 80)}; its files were kept`);
 };
 
 export const include = (path: string, changed: () => void): Promise<void> =>
@@ -96,21 +90,18 @@ export const move: Action = (folder, changed) => {
   }, "move folder");
 };
 
-export const options: Action = (folder, changed) => {
-  const fields = [
-    CONFIRM_DELETES,
-    GITIGNORE,
-    IGNORE_LITTER,
+export const options: Action = async (folder, changed) => {
+  const { switches } = (await attempt(read("folders/switches", { folder: folder.path }))) ?? {};
+  if (!switches) return;
+  const fields: Field[] = [
+    ...switches.map(({ name, about, on }): Field => ({ name, label: about, kind: "check", checked: on })),
     { name: "history_max", label: "History limit, such as 20 GiB; 0 for a tenth of the disk", hint: `unchanged: ${size(folder.history.max_bytes)}` },
   ];
-  const dialog = formDialog(`Settings of ${nameOf(folder)}`, "These settings apply to this device only.", fields, "Save", async (data) => {
-    const limit = textIn(data, "history_max");
-    const cap = limit ? { history_max_bytes: limit } : {};
-    const switched = SWITCHES.filter((name) => name === "confirm_deletes" || data.has(name) !== folder[name]);
-    await post<FolderResult>("folders/set", { folder: folder.path, ...Object.fromEntries(switched.map((name) => [name, data.has(name)])), ...cap });
+  formDialog(`Settings of ${nameOf(folder)}`, "These settings apply to this device, unless they say otherwise.", fields, "Save", async (data) => {
+    const switched = switches.filter(({ name, on }) => data.has(name) !== on).map(({ name, on }) => [name, !on] as const);
+    await call("folders/set", { folder: folder.path, ...Object.fromEntries(switched), history_max_bytes: textIn(data, "history_max") || null });
     changed();
   }, "folder settings");
-  for (const name of SWITCHES) (dialog.querySelector(`[name=${name}]`) as HTMLInputElement).checked = folder[name];
 };
 
 export const wait: Action = async (folder, changed) => {

@@ -36,6 +36,13 @@ export const explainPath = (path: string, name: string): Promise<void> =>
   report(`Status of ${visible(name, 200)}`, "Loading…", read("folders/why", { path }).then(({ text, remedy }) =>
     [line(sentence(text)), line(sentence(remedy && `Tip: ${remedy}`))]));
 
+/** A button that shows what other devices, or a backup, would get. */
+export function previewButton({ name, path }: Folder, backup: boolean): HTMLElement {
+  const show = (): Promise<void> => report(`Files of ${visible(name, 80)}`, "Reading the folder…",
+    call("folders/preview", { path, backup }).then(({ consequences }) => consequences.map((text) => line(sentence(text)))));
+  return button("What is sent?", "preview", show);
+}
+
 /** Returns a path, or a whole folder, to on demand. */
 export async function freePath(path: string, name: string, changed: () => void): Promise<void> {
   const words = "Local files are removed if another device finds them on its own disk. You can still open them while that device is online. What you save here later is synced.";

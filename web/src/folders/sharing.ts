@@ -12,6 +12,7 @@ import { askWhoJoins } from "../send";
 import type { AskShareFolder, Folder, FolderMember, FolderParticipant, FolderParticipants, FolderShared, OfferState, ShareOutcome } from "../shapes";
 import { attempt, copy, noted } from "../toast";
 import { ago, byName, nameOf, visible } from "../words";
+import { previewButton } from "./paths";
 
 const REFRESH_MS = 2000;
 const READ_ONLY: Field = { name: "read_only", label: "Read-only", kind: "check" };
@@ -50,7 +51,7 @@ async function share(request: AskShareFolder, names: string[]): Promise<FolderSh
   try {
     return await call("folders/share", request);
   } catch (error) {
-    if (!(error instanceof Refused && error.problem.try.includes("--plain"))) throw error;
+    if (!(error instanceof Refused && error.problem.needs === "plain")) throw error;
   }
   const words = `${names.length === 1 ? names[0] : "At least one of them"} stores an encrypted backup of another folder, which stays unreadable. To keep this folder unreadable too, use “Back up…” instead.`;
   return (await confirmed(`Let ${names.join(", ")} read this folder?`, words, "Share readable")) ? call("folders/share", { ...request, plain: true }) : null;
@@ -99,7 +100,7 @@ export function openSharing(app: App, folder: Folder, changed: () => void): void
   const form = h("form", { name: "share folder" },
     deviceBoxes(app, "Share with, or change the access of", replicasOf(folder)),
     field(READ_ONLY),
-    h("div", {}, submit),
+    h("div", { class: "filters" }, submit, previewButton(folder, false)),
     problem, result);
   const dialog = sheet(`Share ${visible(folder.name, 80)}`, form, h("h3", {}, "Shared with"), none, list,
     h("hr"), muted("Or use the ticket. Anyone who has it gets the same access as this device."), tickets);

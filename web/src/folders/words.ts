@@ -1,11 +1,14 @@
 // Texts about synced folders. All text of peers goes through `visible`.
 
-import type { Folder, FolderMember, FolderOffer, Freed, ListedEntry, MemberProgress, PathVersion, Posts, ReplicaDetails, Restored, Reverted, UnaskedMember } from "../shapes";
+import type { Folder, FolderMember, FolderOffer, Freed, ListedEntry, MemberProgress, PathVersion, Posts, ReplicaDetails, Restored, UnaskedMember } from "../shapes";
 import { withUnit } from "../units";
-import { ago, count, dayAndTime, nameOf, size, visible } from "../words";
+import { ago, capitalized, count, dayAndTime, nameOf, size, visible } from "../words";
 
-/** Most edited files that the description of a revert names. */
-const EDITS_NAMED = 20;
+/** Most paths that a report names. */
+const PATHS_NAMED = 20;
+
+/** The consequences that the daemon names, as sentences. */
+export const sentences = (consequences: readonly string[] = []): string[] => consequences.map((line) => `${capitalized(visible(line, 600))}.`);
 
 /** The state of a folder, in the words of the command line. */
 export function stateWords({ state, wanted, stopped, restriction, received, members }: Folder): string {
@@ -102,13 +105,13 @@ export const freedLines = ({ files, bytes, single, kept, kept_files: staying, le
   stopped ? `Not all files were checked: ${visible(stopped, 300)}.` : "",
   silentLine(unasked),
   staying ? `Kept ${count(staying, "file")}${leftOut ? ` (${leftOut} ignored or excluded)` : ""}:` : "",
-  ...kept.slice(0, EDITS_NAMED).map(({ path, why }) => `${visible(path, 200)}: ${visible(why, 200)}`),
+  ...kept.slice(0, PATHS_NAMED).map(({ path, why }) => `${visible(path, 200)}: ${visible(why, 200)}`),
 ].filter(Boolean);
 
 /** What was excluded, and where else it is. Refusals come first, and then the paths without another copy. */
 export function excludedLines(root: string, { paths }: Pick<Posts["folders/select"]["returns"], "paths">): string[] {
   const rank = ({ done }: (typeof paths)[number]): number => (done ? (done.copies?.length ?? 0) : -1);
-  const lines = [...paths].sort((one, other) => rank(one) - rank(other)).slice(0, EDITS_NAMED).map(({ path, refused, done }) => {
+  const lines = [...paths].sort((one, other) => rank(one) - rank(other)).slice(0, PATHS_NAMED).map(({ path, refused, done }) => {
     const members = done?.copies?.map((member) => nameOf(member)).join(", ");
     const copies = members ? `Except for ignored ones, its files are also on ${members}.` : "Keep any local files: no other device has confirmed a copy.";
     return `${visible(path.replace(`${root}/`, ""), 200)} ${refused ? `was not excluded: ${visible(refused, 300)}` : `is excluded. ${copies}`}`;
@@ -118,25 +121,15 @@ export function excludedLines(root: string, { paths }: Pick<Posts["folders/selec
 
 /** The result of a restore, or its plan. */
 export function restoreLine(report: Restored, preview: boolean): string {
-  const { restored = 1, bytes, replaced, unchanged, approximate, failed, undated } = report;
+  const { restored = 1, bytes, replaced, unchanged, failed } = report;
   const parts = [
     `${preview ? "Would restore" : "Restored"} ${count(restored, "file")} (${size(bytes)}).`,
     replaced > 0 && `${count(replaced, "existing file")} ${preview ? "would go" : "went"} to the history.`,
     unchanged > 0 && `${count(unchanged, "path")} already in that state.`,
-    approximate > 0 && `No history has the exact version of ${count(approximate, "file")}; an older one is used.`,
     failed > 0 && `${count(failed, "path")} cannot be restored.`,
-    unaskedLine(report.unasked),
-    undated.length > 0 && `The history on ${undated.map((member) => nameOf(member)).join(", ")} cannot tell the state at that time, so changes may be missing.`,
+    ...sentences([...(report.consequences ?? []), ...(report.advice ? [report.advice] : [])]),
   ];
   return parts.filter(Boolean).join(" ");
-}
-
-/** What a revert discards: the first edits by name, and the number of all changes. */
-export function revertLine({ count: total, changes = [] }: Reverted): string {
-  const edits = changes.filter(({ action }) => action !== "deleted");
-  const named = edits.slice(0, EDITS_NAMED).map(({ path }) => visible(path, 120)).join(", ");
-  const cut = edits.length > EDITS_NAMED || (edits.length === changes.length && total > changes.length);
-  return `${count(total, "local change")}${named && `, including the edits to ${named}${cut ? " and others" : ""}`}`;
 }
 
 /** A time as the value of a `datetime-local` input, with milliseconds. */

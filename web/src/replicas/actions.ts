@@ -5,6 +5,7 @@ import type { App } from "../app";
 import { recipientField } from "../devices/picker";
 import { confirmed, field, type Field, formDialog, onSubmit, sheet, textIn } from "../dialog";
 import { alertBox, button, h, muted, partOf } from "../dom";
+import { previewButton } from "../folders/paths";
 import { memberLine } from "../folders/words";
 import { adviceBox } from "../members/parts";
 import { call, read } from "../operations";
@@ -80,7 +81,7 @@ export function backUp(app: App, folder: Folder, changed: () => void): void {
     details.replaceChildren(...(directory ? [directory] : reader ? syncedCopyAdvice(reader).map(adviceBox) : []));
     partOf(dialog, "[type=submit]").toggleAttribute("disabled", reader !== undefined);
   });
-  partOf(dialog, ".field").after(details);
+  partOf(dialog, ".field").after(details, h("div", {}, previewButton(folder, true)));
 
   const backups = members.filter(({ replica }) => replica).map((member) =>
     h("li", {}, h("span", { class: "peer" }, memberLine(member)), button("Verify or rekey…", "small verify", () => {

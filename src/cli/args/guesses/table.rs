@@ -2,7 +2,8 @@
 //!
 //! A row replaces the first words of a line. `a|b` matches either word, `$1` any argument, and
 //! `...` drops the other arguments. A row that begins with a flag replaces it anywhere.
-//! The first row that leads to a valid line wins. For a destructive command, a row names its help.
+//! The first row that leads to a valid line wins. For a destructive command, a row names its
+//! help or its dry run.
 
 #[rustfmt::skip]
 pub const WORDS: &[(&str, &str)] = &[
@@ -87,11 +88,14 @@ pub const WORDS: &[(&str, &str)] = &[
     ("sync add|start|create", "sync"),
     ("backup stop|remove|rm ...", "folder unshare --help"),
     ("sync stop|remove|rm ...", "folder leave --help"),
+    ("unsync $1 ...", "folder leave $1 --dry-run"),
     ("unsync ...", "folder leave --help"),
     ("sync|folder scan|now", "folder rescan"),
     ("sync|folder|backup ignore $1 $2", "folder exclude $1/$2"),
     ("sync|folder|backup ignore", "ignore"),
     ("sync|backup exclude", "ignore"),
+    ("sync|backup $1 --exclude|--ignore $2 ...", "folder exclude $1/$2"),
+    ("sync|backup $1 $2 --exclude|--ignore $3 ...", "folder exclude $1/$3"),
     ("scan", "folder rescan"),
     ("ignore", "folder exclude"),
     ("unpause", "folder resume"),

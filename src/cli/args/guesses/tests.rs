@@ -73,6 +73,7 @@ fn every_row_leads_to_a_command_and_none_to_a_destructive_one() {
         assert!(is_known || WORDS.iter().any(|row| replace(&line[1..], row).is_some()), "{ours}");
         assert!(
             ours.ends_with("--help")
+                || ours.ends_with("--dry-run")
                 || line
                     .iter()
                     .take(3)

@@ -27,7 +27,9 @@ fn api(fake: Fake) -> Client {
 
 fn run(client: &Client, command: &Command) -> Result<(), CliError> {
     let flags = flags::Flags::default();
-    crate::cli::perform(&flags, command, crate::daemon::effective, &|| Ok(client.clone()))
+    crate::cli::args::commands::perform(&flags, command, crate::daemon::effective, &|| {
+        Ok(client.clone())
+    })
 }
 
 /// Starts an API like [`api`], and also returns the [`Drain`] that stops it.

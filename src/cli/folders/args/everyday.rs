@@ -71,6 +71,9 @@ pub struct SyncArgs {
     /// Take an offer into a non-empty directory; its files are sent to all devices that have the folder
     #[arg(long, requires = "dir")]
     pub merge: bool,
+    /// Only show what other devices would get, and what the rules leave out
+    #[arg(long, requires = "dir")]
+    pub dry_run: bool,
     /// Options of a new folder.
     #[command(flatten)]
     pub mode: FolderMode,

@@ -1,5 +1,6 @@
 //! `folder recover --list` and `--changes`.
 
+use kith_api::times::local_time;
 use kith_store::replicas::{Archive, Recovery, ReplicaConversation, is_below_any};
 use kith_text::{escape, size};
 use serde_json::json;
@@ -9,7 +10,7 @@ use super::{GAP, shown_time};
 use crate::cli::base::error::CliError;
 use crate::cli::base::terminal_style::print;
 use crate::cli::base::time_zone::local_zone;
-use crate::cli::base::words::{folder_path, local_time};
+use crate::cli::base::words::folder_path;
 use crate::cli::folders::args::replicas::RecoverArgs;
 
 pub fn files(args: &RecoverArgs, recovery: &Recovery, is_complete: bool) -> Result<(), CliError> {

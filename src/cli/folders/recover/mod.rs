@@ -4,6 +4,7 @@ mod listing;
 pub mod rejoin;
 pub mod source;
 
+use kith_api::times::local_time;
 use std::io;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -20,12 +21,11 @@ use kith_text::{first_few, in_shell, quantity, size};
 use self::source::{Opened, unreadable};
 use super::args::replicas::RecoverArgs;
 use super::table::attribute_lacks;
-use super::time::parse_time;
 use crate::cli::base::error::{CliError, Exit};
 use crate::cli::base::flags::Flags;
 use crate::cli::base::terminal_style::{print, print_aside};
-use crate::cli::base::time_zone::local_zone;
-use crate::cli::base::words::{local_time, sentence};
+use crate::cli::base::time_zone::{local_zone, time_ms};
+use crate::cli::base::words::sentence;
 
 /// Without a terminal, the progress is a line at this interval.
 const PROGRESS_EVERY: Duration = Duration::from_secs(10);
@@ -108,9 +108,7 @@ fn moment(args: &RecoverArgs) -> Result<Moment, CliError> {
     let Some(text) = &args.at else {
         return Ok(args.change.map_or(Moment::Latest, Moment::Change));
     };
-    let at_ms = parse_time(text, jiff::Timestamp::now(), &local_zone()).map_err(|error| {
-        CliError::usage("invalid --at", &error.to_string(), "write '2d ago' or 2026-05-01")
-    })?;
+    let at_ms = time_ms(text)?;
     Ok(Moment::Time { at_ms, now_ms: unix_ms() })
 }
 

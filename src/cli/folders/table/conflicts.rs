@@ -2,6 +2,7 @@
 
 use jiff::tz::TimeZone;
 use kith_api::folders::{ConflictSides, Keep, Resolved, quantity};
+use kith_api::times::local_time;
 use kith_store::folders::{FoundFile, LostVersion};
 use kith_text::program::KITH;
 use kith_text::{in_shell, size, written};
@@ -9,7 +10,7 @@ use kith_text::{in_shell, size, written};
 use super::command;
 use crate::cli::base::layout::{Column, Table};
 use crate::cli::base::terminal_style::TerminalStyle;
-use crate::cli::base::words::{folder_path, label, local_time, sentence};
+use crate::cli::base::words::{folder_path, label, sentence};
 
 const CONFLICTS: [Column; 3] =
     [Column::new("CONFLICT COPY"), Column::new("COPY").spare(1), Column::new("CURRENT").spare(0)];

@@ -7,6 +7,7 @@ use kith_api::folders::{
     Action, AskRestore, Folder, FolderLog, FolderMember, FolderVersions, PathVersion, Restored,
     VersionKind, quantity, restore_command,
 };
+use kith_api::times::local_time;
 use kith_base::text::variant_name;
 use kith_text::program::KITH;
 use kith_text::{escape, escape_to, in_shell, size};
@@ -14,7 +15,7 @@ use kith_text::{escape, escape_to, in_shell, size};
 use super::command;
 use crate::cli::base::layout::{Cell, Column, Table};
 use crate::cli::base::terminal_style::TerminalStyle;
-use crate::cli::base::words::{self, folder_path, local_time, sentence};
+use crate::cli::base::words::{self, folder_path, sentence};
 
 /// Maximum number of restored files that are named, except in a dry run.
 const RESTORED_SHOWN: usize = 20;
@@ -155,15 +156,6 @@ pub fn restored(ask: &AskRestore, report: &Restored) -> String {
     let lacks = report.attribute_lacks.iter().map(|lack| (&*lack.path, &*lack.why));
     text += &attribute_lacks(report.attributes_lacking, lacks);
     text += &edited(report);
-    if report.approximate > 0 {
-        let files = quantity(report.approximate, "file");
-        text += &format!("no history has the exact version of {files}; an older one is used\n");
-    }
-    text += &unasked(&report.unasked);
-    if !report.undated.is_empty() {
-        let names = Vec::from_iter(labels(&report.undated)).join(", ");
-        text += &format!("the history on {names} cannot tell the state at that time\n");
-    }
     if report.replaced > 0 {
         let files = quantity(report.replaced, "existing file");
         text += &match report.undo_ms {
@@ -331,6 +323,7 @@ mod tests {
             version: None,
             at_ms: None,
             removed: false,
+            recreate: false,
             to: None,
             dry_run: false,
         };
@@ -342,12 +335,9 @@ mod tests {
             edited_paths: vec!["a\u{1b}b".into()],
             replaced: 2,
             unchanged: 5,
-            approximate: 1,
             failed: 1,
             failures: vec![RestoreFailure { path: "big".into(), why: "the disk is full".into() }],
             undo_ms: Some(AT_MS),
-            unasked: vec![bob()],
-            undated: vec![bob()],
             ..Restored::default()
         };
         insta::assert_snapshot!(restored(&ask, &report), @r#"
@@ -359,9 +349,6 @@ mod tests {
           a\u{1b}b
           and 1 more
         to see who wrote each version: kith folder versions FILE
-        no history has the exact version of 1 file; an older one is used
-        could not query bob; more versions may exist there
-        the history on bob cannot tell the state at that time
         replaced 2 existing files; to undo that: kith folder restore "/srv/bob's notes" --at 2027-01-15T08:00:00.120Z
         "#);
     }

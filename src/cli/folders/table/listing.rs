@@ -2,12 +2,13 @@
 
 use jiff::tz::TimeZone;
 use kith_api::folders::{FolderListing, Freed, Here, ListedEntry, SyncRule, UnaskedMember};
+use kith_api::times::local_time;
 use kith_store::local_files::page::LocalItemKind;
 use kith_text::{first_few, quantity, size};
 
 use crate::cli::base::layout::{Cell, Column, Table};
 use crate::cli::base::terminal_style::TerminalStyle;
-use crate::cli::base::words::{folder_path, local_time, sentence};
+use crate::cli::base::words::{folder_path, sentence};
 
 const KEPT_SHOWN: usize = 10;
 

@@ -7,9 +7,10 @@ mod listing;
 mod replicas;
 mod sharing;
 
+use super::lines;
 use kith_api::folders::{
     Folder, FolderActivity, FolderNotice, FolderSafety, Folders, NoticeKind, Presence, Reverted,
-    quantity,
+    SWITCHES, quantity,
 };
 use kith_base::text::variant_name;
 use kith_store::folders::{LostVersion, SKIPPED_MAX};
@@ -179,12 +180,14 @@ fn only_here(safety: &FolderSafety, now_ms: u64) -> String {
 pub fn reverted(done: &Reverted, dry_run: bool) -> String {
     let name = escape(&done.result.name);
     let count = done.result.count;
-    if count == 0 {
-        return format!("{name} had no local changes to revert\n");
-    }
-    let verb = if dry_run { "would revert" } else { "reverting" };
-    let changes = quantity(count, "change");
-    let mut text = format!("{verb} {changes} in {name}; replaced local files go to the history\n");
+    let mut text = match count {
+        0 if !dry_run => return format!("{name} had no local changes to revert\n"),
+        _ if dry_run => lines(&done.result.consequences),
+        _ => {
+            let changes = quantity(count, "change");
+            format!("reverting {changes} in {name}; replaced local files go to the history\n")
+        }
+    };
     for change in &done.changes {
         text += &format!("  {} here: {}\n", variant_name(change.action), folder_path(&change.path));
     }
@@ -199,12 +202,11 @@ pub fn reverted(done: &Reverted, dry_run: bool) -> String {
 pub fn folder_options(folder: &Folder) -> String {
     let mode = if folder.receive_only { "receive-only, " } else { "" };
     let cap = Some(folder.history.max_bytes).filter(|max| *max > 0).map_or("auto".into(), size);
-    let caches = if folder.exclude_caches { ", exclude-caches true" } else { "" };
-    let Folder { confirm_deletes, gitignore, ignore_litter, .. } = folder;
-    format!(
-        "{mode}confirm-deletes {confirm_deletes}, history-max {cap}, gitignore {gitignore}, \
-         ignore-litter {ignore_litter}{caches}"
-    )
+    let shown =
+        SWITCHES.iter().map(|one| format!("{} {}", one.flag(), (one.is_on)(&folder.switches)));
+    let mut options = Vec::from_iter(shown);
+    options.insert(1, format!("history-max {cap}"));
+    format!("{mode}{}", options.join(", "))
 }
 
 /// A row for each folder, followed by their notices and at most `most` files of each.
@@ -484,7 +486,7 @@ mod tests {
 
         copies        0 known to be complete
         history       0 versions, 0 B
-        options       confirm-deletes false, history-max auto, gitignore false, ignore-litter false
+        options       confirm-deletes false, history-max auto, gitignore false, ignore-litter false, exclude-caches false
         deleted here  a\u{1b}
         changed here  1 more
         busy          app.log

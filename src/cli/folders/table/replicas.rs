@@ -3,13 +3,14 @@
 use kith_api::folders::{
     Folder, HostedReplica, InheritedFolder, ReplicaAction, ReplicaResults, VerifyReport,
 };
+use kith_api::times::local_time;
 use kith_text::program::KITH;
 use kith_text::{device_argument, escape, in_shell, quantity, size};
 
 use crate::cli::base::layout::{Column, Table};
 use crate::cli::base::terminal_style::TerminalStyle;
 use crate::cli::base::time_zone::local_zone;
-use crate::cli::base::words::{ago, folder_path, local_time, sentence};
+use crate::cli::base::words::{ago, folder_path, sentence};
 
 const HOSTED: [Column; 7] = [
     Column::new("REPLICA").cut(8),

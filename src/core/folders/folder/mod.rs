@@ -104,6 +104,7 @@ use super::state::FolderState;
 use super::status::StopReason;
 use super::version::{Author, Version};
 use crate::Peers;
+use crate::switches::Switches;
 
 /// Maximum number of paths of a folder, deleted ones included.
 pub const PATHS_MAX: usize = 1 << 22;
@@ -196,6 +197,8 @@ pub(super) struct Folder {
     following: gitignore::Following,
     schedule: Schedule,
     after_scan: Vec<AfterScan>,
+    /// As the user has set them. For those about ignoring, `conditions` counts.
+    pub switches: Switches,
     publisher: Publisher,
     pub puller: Puller,
 
@@ -226,7 +229,7 @@ impl Folder {
             name,
             receive_only,
             paused,
-            confirm_deletes,
+            switches,
             index,
             mut state,
             members,
@@ -271,7 +274,8 @@ impl Folder {
             following: gitignore::Following::Done,
             schedule: Schedule::new(now),
             after_scan: Vec::new(),
-            publisher: Publisher { confirm_deletes, ..Publisher::default() },
+            switches,
+            publisher: Publisher::default(),
             puller: Puller::default(),
             members: BTreeMap::new(),
 
@@ -289,10 +293,6 @@ impl Folder {
 
     pub fn status(&self) -> Status<'_> {
         Status { folder: self, view: self.view() }
-    }
-
-    pub fn set_confirm_deletes(&mut self, on: bool) {
-        self.publisher.confirm_deletes = on;
     }
 
     fn log(&self, path: &FolderPath, cause: Cause, turn: &mut Turn) {

@@ -147,7 +147,7 @@ impl Folder {
         if !self.publisher.has_settled(&self.view(), turn.now) {
             return;
         }
-        if self.publisher.confirm_deletes && self.alerts.is_alarming(&view!(self)) && has_changes {
+        if self.switches.confirm_deletes && self.alerts.is_alarming(&view!(self)) && has_changes {
             self.state.awaiting_confirmation = true;
             self.save_state_now(turn);
         }
@@ -180,7 +180,7 @@ impl Folder {
     /// conflicts.
     fn publish_displaced(&mut self, path: &str, turn: &mut Turn) {
         let is_published = |row: Row| row.local_change.is_none() && row.kind().is_live();
-        let may_be_held = self.publisher.settling.is_mass() && self.publisher.confirm_deletes;
+        let may_be_held = self.publisher.settling.is_mass() && self.switches.confirm_deletes;
         if may_be_held || !self.index.get(path).is_some_and(is_published) {
             return;
         }

@@ -422,6 +422,21 @@ fn sent(tree: &mut Plumtree, now: Time) -> Vec<(NodeId, Gossip)> {
 }
 
 #[test]
+fn the_news_of_a_lost_node_prunes_no_link_although_it_comes_twice() {
+    for (lost, eager) in [(None, 1), (Some(NodeId([9; 32])), 2)] {
+        let (mut tree, one, other) = beset();
+        [one, other].iter().for_each(|peer| tree.grafted(peer));
+        let (id, ver) = (NodeId::of_key(&key(3)), Ver { epoch: 1, seq: 1 });
+        let (links, lost) = (List::default(), List::first_of(lost));
+        let state = LinkState { id, ver, slots_free: 0, degree_max: 16, links, lost };
+        let record = Record::sign(RecordBody::Links(state), &Hashed(key(3)));
+        tree.first_received(Time(0), &record, 1, &one);
+        tree.duplicate_received(Time(0), &record, &other);
+        assert_eq!(tree.eager(), eager);
+    }
+}
+
+#[test]
 fn a_million_false_names_cost_a_bounded_number_of_requests() {
     let (mut tree, friend, foe) = beset();
     let (mut asked, mut frames) = (0, 0);

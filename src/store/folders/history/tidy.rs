@@ -411,7 +411,7 @@ impl History<'_> {
     }
 
     /// Removes all stored versions at and below a path. Returns their number and size.
-    pub fn purge(self, scope: &str) -> io::Result<(u64, u64)> {
+    pub fn purge(self, scope: &str, dry_run: bool) -> io::Result<(u64, u64)> {
         let site = self.0;
         let _working = site.history.working.lock();
         self.reconcile()?;
@@ -425,6 +425,10 @@ impl History<'_> {
             ControlFlow::Continue(())
         });
         visited.map_err(io::Error::other)?;
+        if dry_run {
+            let bytes = versions.iter().map(|(version, _)| version.bytes).sum();
+            return Ok((versions.len() as u64, bytes));
+        }
         site.history.ledger.lock().starving = false;
         self.carry_out(&versions)
     }

@@ -136,6 +136,8 @@ pub(super) enum Item {
     SyncsRecords = 29,
     /// The options that only backups have.
     Backup = 30,
+    /// All switches, as JSON. It counts for those that no other item has.
+    Switches = 31,
     /// The rule files, the options for ignoring, and how to recognise private files.
     Privacy = 12,
 }
@@ -218,6 +220,15 @@ impl Tables {
         self.item_read_by(id, item, decode)
     }
 
+    /// The same for an item in JSON.
+    pub fn json_item<T: DeserializeOwned>(
+        &self,
+        id: &FolderId,
+        item: Item,
+    ) -> Result<Option<T>, DbError> {
+        self.item_read_by(id, item, |json| serde_json::from_slice(json).ok())
+    }
+
     fn item_read_by<T>(
         &self,
         id: &FolderId,
@@ -239,10 +250,9 @@ impl Tables {
         let health = self.item(id, Item::Health)?.unwrap_or_default();
         let replicas = self.item(id, Item::Replicas)?.unwrap_or_default();
         let safety = self.item(id, Item::Safety)?.unwrap_or_default();
-        let named = self.item_read_by(id, Item::Named, |json| serde_json::from_slice(json).ok())?;
         Ok(FolderState {
             safety,
-            named: named.unwrap_or_default(),
+            named: self.json_item(id, Item::Named)?.unwrap_or_default(),
             copies: self.item(id, Item::Copies)?.unwrap_or_default(),
             renames: self.item(id, Item::Renames)?.unwrap_or_default(),
             pending_renames: self.item(id, Item::PendingRenames)?.unwrap_or_default(),

@@ -39,7 +39,8 @@ fn the_cap_removes_intermediate_versions_and_a_purge_removes_all() {
     bench.store.set_options(&bench.id, |options| options.history_max_bytes = 1).unwrap();
     bench.tidy();
     assert_eq!(bench.texts(".kith/trash"), ["3"]);
-    assert_eq!(bench.store.purge(&bench.id, "").unwrap(), (1, 1));
+    assert_eq!(bench.store.purge(&bench.id, "", true).unwrap(), (1, 1));
+    assert_eq!(bench.store.purge(&bench.id, "", false).unwrap(), (1, 1));
     assert_eq!((bench.texts(".kith/trash").len(), bench.texts("")), (0, vec!["4".to_owned()]));
 }
 
@@ -76,7 +77,7 @@ fn a_late_write_to_a_replaced_file_comes_back_even_in_a_purge() {
     let batch = fs::read_dir(bench.path(".kith/trash")).unwrap().next().unwrap().unwrap();
     let mut handle = fs::File::options().append(true).open(batch.path().join("x")).unwrap();
     handle.write_all(b" and more").unwrap();
-    bench.store.purge(&bench.id, "").unwrap();
+    bench.store.purge(&bench.id, "", false).unwrap();
     assert_eq!(bench.texts(""), ["start and more", "theirs"]);
 }
 

@@ -97,8 +97,6 @@ impl Settling {
 /// The local changes of a folder that are on their way to the index.
 #[derive(Debug, Default)]
 pub(super) struct Publisher {
-    /// Whether mass changes wait for confirmation.
-    pub confirm_deletes: bool,
     pub settling: Settling,
     pub departures: Departures,
     /// Git's files that an older version has published, and that stay on their device now.

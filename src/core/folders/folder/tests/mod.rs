@@ -61,7 +61,7 @@ impl Bench {
             name: "notes".into(),
             receive_only: false,
             paused: false,
-            confirm_deletes: false,
+            switches: Default::default(),
             index: index_of(files),
             state: FolderState::default(),
             members: Vec::new(),

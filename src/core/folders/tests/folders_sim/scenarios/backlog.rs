@@ -29,7 +29,7 @@ impl Receiver {
             name: "notes".into(),
             receive_only: false,
             paused: false,
-            confirm_deletes: false,
+            switches: Default::default(),
             index: Index::default(),
             state: FolderState::default(),
             members: vec![id_of(1)],

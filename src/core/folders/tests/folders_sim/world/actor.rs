@@ -16,6 +16,7 @@ use kith_folders::index::Index;
 use kith_folders::layout::Part;
 use kith_folders::scan::{ScanReport, Scope, WatchReport};
 use kith_folders::status::StopReason;
+use kith_folders::switches::Switches;
 use kith_folders::{Folders, LocalNode};
 use kith_mesh::{ClockReading, Core, Time};
 use kith_pieces::frame::Reject;
@@ -101,7 +102,10 @@ impl World {
             // A `Read` key makes a folder receive-only even if this setting is off.
             receive_only: machine.receive_only && !machine.reads_only,
             paused: machine.paused,
-            confirm_deletes: self.setup.confirm_deletes,
+            switches: Switches {
+                confirm_deletes: self.setup.confirm_deletes,
+                ..Switches::default()
+            },
             index: machine.store.index(),
             state: machine.store.db.state.clone(),
             members: machine.store.db.members.iter().copied().collect(),

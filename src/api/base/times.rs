@@ -1,10 +1,39 @@
-//! Parses the times of `folder restore --at`. PURE.
+//! Times in the past, as people type them.
 
 use jiff::civil::{Date, DateTime};
 use jiff::tz::{AmbiguousOffset, TimeZone};
 use jiff::{SignedDuration, Timestamp};
-use kith_api::folders::CLOCK_SLACK_MS;
 use kith_text::amount::{self, AmountError};
+use serde::{Deserialize, Serialize};
+
+use super::failure::Failure;
+
+/// How far in the future a time may be. The daemon's clock and the wall clock differ a little.
+pub(crate) const CLOCK_SLACK_MS: u64 = 2000;
+
+/// What to do about a text that is no time.
+pub const TIME_FORMS: &str =
+    "write it like \"2h ago\", yesterday, \"2026-12-24 14:30\" or @1798122600";
+
+/// Unix milliseconds, or a text such as `2h ago` or `2026-12-24 14:30`. A date without an offset is
+/// in the daemon's time zone.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::From)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[serde(untagged, expecting = "expected Unix milliseconds, or a time as text")]
+pub enum PastTime {
+    UnixMs(u64),
+    Text(String),
+}
+
+impl PastTime {
+    pub(crate) fn unix_ms(&self) -> Result<u64, Failure> {
+        match self {
+            PastTime::UnixMs(ms) => Ok(*ms),
+            PastTime::Text(text) => parse_time(text, Timestamp::now(), &TimeZone::system())
+                .map_err(|error| Failure::usage(format!("cannot use {text}: {error}"), TIME_FORMS)),
+        }
+    }
+}
 
 /// Why a text is not a time in the past.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -50,6 +79,18 @@ pub fn parse_time(text: &str, now: Timestamp, zone: &TimeZone) -> Result<u64, Ti
     u64::try_from(ms).map_err(|_| TimeError::TooEarly)
 }
 
+/// A local time that [`parse_time`] reads back exactly. It has an offset only in the hour that a
+/// clock change repeats.
+pub fn local_time(ms: i64, zone: &TimeZone) -> String {
+    let Ok(time) = Timestamp::from_millisecond(ms) else { return "-".into() };
+    let zoned = time.to_zoned_datetime(zone.clone());
+    let format = match zone.to_ambiguous_timestamp(zoned.datetime()).offset() {
+        AmbiguousOffset::Unambiguous { .. } => "%Y-%m-%d %H:%M:%S%.3f",
+        _ => "%Y-%m-%d %H:%M:%S%.3f%:z",
+    };
+    zoned.strftime(format).to_string()
+}
+
 /// Parses Unix seconds with an optional fraction. Floating point would not be exact.
 fn unix_ms(text: &str) -> Result<i64, TimeError> {
     let (seconds, fraction) = text.split_once('.').unwrap_or((text, "0"));
@@ -90,11 +131,10 @@ fn impossible(error: jiff::Error) -> TimeError {
 
 #[cfg(test)]
 mod tests {
-    use kith_api::folders::restore_command;
     use proptest::prelude::*;
 
     use super::*;
-    use crate::cli::base::words::local_time;
+    use crate::folders::restore_command;
 
     /// 2027-01-15 08:00:00 UTC.
     const NOW_MS: u64 = 1_800_000_000_000;
