@@ -217,7 +217,8 @@ fn with_confirm_deletes_a_mass_change_waits_for_revert_or_confirm() {
     assert_eq!(files.len(), 19, "a single deletion is not held");
 
     desk.sh("rm -r notes/docs");
-    desk.until_held("mass_change");
+    let notices = desk.until_held("mass_change")["notices"].to_string();
+    assert!(!notices.contains("folder dismiss"), "{notices}");
     assert_eq!(nas.files(), files);
     desk.folder(&["revert", "notes"]);
     assert_eq!(converge(&[&desk, &nas]), files);

@@ -80,6 +80,8 @@ fn a_preview_of_syncing_names_what_stays_here_and_adds_no_folder() {
     for (path, content) in [("thesis", "one"), (".gitignore", ".env"), (".env", "secret")] {
         desk.write(path, content);
     }
+    let preview = desk.node().tell(&["sync", "notes", "--dry-run"]);
+    assert!(preview.contains("would also send what .gitignore names"), "{preview}");
     let preview = desk.node().tell(&["sync", "notes", "--gitignore", "--dry-run"]);
     assert!(preview.starts_with("would send 2 files (7 B)\n"), "{preview}");
     assert!(preview.contains("6 B  .env: "), "{preview}");

@@ -120,7 +120,7 @@ test("the command and the page name the same consequences of each operation", wo
   }
 
   renameSync(thesis, `${thesis} moved`);
-  await alice.run("folder", "rescan", "thesis");
+  await alice.ask("folder", "rescan", "thesis").catch(() => "a missing folder cannot be scanned");
   const confirming = leaving.locator("[data-fix=confirm]").first();
   await agree(["folder", "confirm", "thesis"], await question(page, confirming), "deletes its files on all devices");
   renameSync(`${thesis} moved`, thesis);

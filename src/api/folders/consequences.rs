@@ -4,7 +4,7 @@ use kith_folders::status::Action;
 use kith_pieces::names::real_path;
 use kith_text::{ITEMS_NAMED, first_few, quantity, size};
 
-use super::shapes::{Folder, FolderStop};
+use super::shapes::{Folder, FolderStop, MemberProgress};
 
 /// A path in a folder, with the bytes that its placeholders stand for.
 pub fn readable_path(path: &str) -> String {
@@ -36,7 +36,13 @@ pub(super) fn of_reverting(folder: &Folder) -> Vec<String> {
     let edits = edits(folder).map(|paths| format!(", including the edits to {paths}"));
     let discarded = format!("this discards {changes}{}", edits.unwrap_or_default());
     let rest = "the other devices' files are downloaded, and local files go to the history".into();
-    (folder.local_changes > 0).then_some(discarded).into_iter().chain([rest]).collect()
+    let is_alone = !folder.members.iter().any(MemberProgress::is_in_reach);
+    let delay =
+        is_alone.then(|| "the files come only when another device or a disk is back".into());
+    [(folder.local_changes > 0).then_some(discarded), Some(rest), delay]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 pub(super) fn of_purging(versions: u64, bytes: u64) -> Vec<String> {
@@ -142,6 +148,7 @@ mod tests {
             (holding(1, &[deletion]), "1 local change"),
         ] {
             assert_eq!(of_reverting(&folder)[0], format!("this discards {expected}"));
+            assert!(of_reverting(&folder)[2].ends_with("is back"), "no member is in reach");
         }
     }
 }

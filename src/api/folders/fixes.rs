@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use kith_folders::problem::FolderProblem;
 use kith_folders::sharing::directory_name;
-use kith_folders::status::Action;
+use kith_folders::status::{Action, HoldReason};
 use kith_health::{Fix, FixAction, FixCondition, FolderCase};
 use kith_text::program::{KITH, PROGRAM};
 use kith_text::{ITEMS_NAMED, in_shell};
@@ -58,7 +58,15 @@ impl Folder {
             _ => None,
         };
         let disk = replica.and_then(MemberProgress::disk);
-        let usable = FolderCase::of(problem).fixes.iter().filter(|fix| self.can_use(fix, disk));
+        // Dismissing the alert would not release the changes.
+        let is_held = matches!(problem, FolderProblem::MassChange(_))
+            && self.holds.iter().any(|hold| hold.reason == HoldReason::MassChange);
+        let helps = |fix: &&Fix| !(is_held && fix.action == FixAction::Dismiss);
+        let usable = FolderCase::of(problem)
+            .fixes
+            .iter()
+            .filter(helps)
+            .filter(|fix| self.can_use(fix, disk));
         usable.map(|fix| self.with_details(self.command(fix, disk), problem)).collect()
     }
 

@@ -128,6 +128,10 @@ pub struct Restored {
     pub unasked: Vec<FolderMember>,
     /// Devices whose history cannot tell the state at `at_ms`: it is too short or damaged, or a clock was wrong.
     pub undated: Vec<FolderMember>,
+    /// Whether the folder's directory was missing, and is fetched again. The files that this brings
+    /// back count as `unchanged`.
+    #[serde(default)]
+    pub recreated: bool,
     /// Why the result may not be what was asked for. Untrusted text until it is escaped.
     #[serde(default)]
     pub consequences: Vec<String>,
@@ -235,7 +239,10 @@ async fn restore_file(
     let to = body.to.as_deref().map(absolute).transpose()?;
     let mut select = selection(&body)?;
     let restore = Restore::prepare(&context, &body).await?;
-    if restore.is_recreated && select == Select::Previous {
+    if restore.is_recreated && body.dry_run {
+        // A folder that has stopped can plan nothing more.
+        return answer(Restored { recreated: true, ..Restored::default() });
+    } else if restore.is_recreated && select == Select::Previous {
         select = Select::At(unix_ms());
     }
     let options =
@@ -277,6 +284,7 @@ async fn restore_file(
             .then_some(report.undo_ms),
         unasked: labels.all(report.unasked),
         undated: labels.all(report.undated),
+        recreated: restore.is_recreated,
         ..Restored::default()
     };
     answer(restore.explain(restored).await?)

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use actix_web::web;
 use kith_actors::messages::PreviewWanted;
+use kith_folders::filter::GIT_RULES_FILE;
 use kith_folders::switches::Switches;
 use kith_store::folders::{Omission, Preview};
 use kith_text::{quantity, size};
@@ -11,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::consequences::readable_path;
 use super::list::current;
-use crate::base::answers::{Answer, answer};
+use crate::base::answers::{Answer, answer, on_disk};
 use crate::base::context::ApiContext;
 use crate::base::failure::Failure;
 use crate::base::local_path::absolute;
@@ -19,6 +20,8 @@ use crate::base::operation::operations;
 
 /// Maximum number of paths that each list shows.
 const SHOWN: usize = 20;
+const SENDS_IGNORED: &str =
+    "would also send what .gitignore names, unless the option gitignore is on";
 
 operations! {
     /// Tells what syncing a directory, or backing it up, would send and leave out
@@ -70,12 +73,16 @@ async fn preview_directory(
     switches.gitignore |= body.gitignore;
     switches.exclude_caches |= body.exclude_caches;
     let excluded = folder.iter().flat_map(|folder| folder.excluded.iter().chain(&folder.withheld));
+    let git_rules = directory.join(GIT_RULES_FILE);
     let message = PreviewWanted { directory, switches, excluded: excluded.cloned().collect() };
     let preview = context.ask_patiently(message).await?.map_err(|why| {
         Failure::refused(&format!("cannot read {}", body.path), why)
             .trying("check its name and permissions")
     })?;
-    let consequences = describe(&preview, if body.backup { "back up" } else { "send" });
+    let mut consequences = describe(&preview, if body.backup { "back up" } else { "send" });
+    if !body.backup && !switches.gitignore && on_disk(move || git_rules.metadata()).await.is_ok() {
+        consequences.push(SENDS_IGNORED.into());
+    }
     answer(DirectoryPreview { files: preview.files, bytes: preview.bytes, consequences })
 }
 

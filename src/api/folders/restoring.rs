@@ -6,7 +6,6 @@ use kith_actors::messages::{FindPath, FolderAction, FoundPath, Refused};
 use kith_folders::copies::FolderActivity;
 use kith_folders::index::is_within;
 use kith_folders::restore::FolderRefusal;
-use kith_folders::status::Presence;
 use kith_text::program::KITH;
 use kith_text::{first_few, in_shell, quantity};
 
@@ -24,7 +23,7 @@ pub(super) struct Restore<'a> {
     context: &'a ApiContext,
     ask: &'a AskRestore,
     found: FoundPath,
-    /// Whether the folder's directory was missing, and has been fetched again.
+    /// Whether the folder's directory was missing, and has been fetched again, or would be.
     pub is_recreated: bool,
 }
 
@@ -35,10 +34,12 @@ impl<'a> Restore<'a> {
         let found = found.map_err(|refused| refusal(ask, refused.why))?;
         let mut restore = Restore { context, ask, found, is_recreated: false };
         let folder = restore.folder().await?;
-        let sources = Vec::from_iter(folder.members.iter().filter(|one| is_in_reach(one)));
-        let may_recreate = ask.recreate && ask.to.is_none() && !ask.dry_run && !sources.is_empty();
+        let sources = Vec::from_iter(folder.members.iter().filter(|one| one.is_in_reach()));
+        let may_recreate = ask.recreate && ask.to.is_none() && !sources.is_empty();
         if may_recreate && folder.stopped == Some(FolderStop::RootMissing) {
-            fetch_again(context, &folder, &sources).await?;
+            if !ask.dry_run {
+                fetch_again(context, &folder, &sources).await?;
+            }
             restore.is_recreated = true;
         } else if matches!(folder.state, FolderActivity::Missing | FolderActivity::Paused)
             && let Some(notice) = folder.notices.iter().find(|notice| !notice.fixes.is_empty())
@@ -114,10 +115,6 @@ fn refusal(ask: &AskRestore, why: String) -> Failure {
 pub fn undo_advice(dir: &str) -> String {
     let command = format!("{KITH} backup {dir} ~/kith-undo");
     format!("to keep old versions from now on, back it up, if need be to the same disk: {command}")
-}
-
-fn is_in_reach(member: &MemberProgress) -> bool {
-    member.disk().map_or(member.presence != Presence::Offline, |disk| disk.attached)
 }
 
 /// Makes the directory of a folder again, with its current files.

@@ -235,6 +235,11 @@ pub struct MemberProgress {
 }
 
 impl MemberProgress {
+    /// Whether files can come from it now.
+    pub(super) fn is_in_reach(&self) -> bool {
+        self.disk().map_or(self.presence != Presence::Offline, |disk| disk.attached)
+    }
+
     /// Present if it is a backup on a disk.
     pub fn disk(&self) -> Option<&DiskDetails> {
         self.replica.as_ref()?.disk.as_ref()

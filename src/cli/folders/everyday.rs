@@ -341,9 +341,9 @@ pub fn restore(flags: &Flags, args: &RestoreOrRecoverArgs) -> Result<(), CliErro
         }
         let folder = path.and_then(|path| naming::folder_of(all, path));
         let recreate = args.from.is_some();
-        if let Some(folder) =
-            folder.filter(|one| recreate && one.stopped == Some(FolderStop::RootMissing))
-        {
+        if let Some(folder) = folder.filter(|one| {
+            recreate && !wanted.dry_run && one.stopped == Some(FolderStop::RootMissing)
+        }) {
             print_note(&format!(
                 "the directory of {} is missing; fetching its files again can take a while",
                 folder.name

@@ -63,9 +63,8 @@ impl FolderStore {
         switches: Switches,
         excluded: BTreeSet<String>,
     ) -> io::Result<Preview> {
-        let mut filter = Filter::default();
-        filter.ignoring =
-            Ignoring { gitignore: switches.gitignore, litter: switches.ignore_litter };
+        let ignoring = Ignoring { gitignore: switches.gitignore, litter: switches.ignore_litter };
+        let mut filter = Filter { ignoring, ..Filter::default() };
         filter.selection.excluded = excluded;
         let root = &kith_os::canonical(dir)?;
         let inside = |path: &PathBuf| paths::shared(resolved(path).strip_prefix(root).ok()?).ok();

@@ -210,6 +210,15 @@ fn headline(ask: &AskRestore, report: &Restored) -> String {
         0 => String::new(),
         count => format!("; {} already in that state", quantity(count, "path")),
     };
+    if report.recreated && ask.dry_run {
+        return "would fetch the missing directory again\n".into();
+    }
+    if report.recreated && report.restored == 0 {
+        return format!(
+            "restored the missing directory with {}\n",
+            quantity(report.unchanged, "path")
+        );
+    }
     if report.restored == 0 && report.attributes_changed > 0 {
         return String::new();
     }

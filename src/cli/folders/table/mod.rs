@@ -204,9 +204,7 @@ pub fn folder_options(folder: &Folder) -> String {
     let cap = Some(folder.history.max_bytes).filter(|max| *max > 0).map_or("auto".into(), size);
     let shown =
         SWITCHES.iter().map(|one| format!("{} {}", one.flag(), (one.is_on)(&folder.switches)));
-    let mut options = Vec::from_iter(shown);
-    options.insert(1, format!("history-max {cap}"));
-    format!("{mode}{}", options.join(", "))
+    format!("{mode}history-max {cap}, {}", Vec::from_iter(shown).join(", "))
 }
 
 /// A row for each folder, followed by their notices and at most `most` files of each.
@@ -486,7 +484,7 @@ mod tests {
 
         copies        0 known to be complete
         history       0 versions, 0 B
-        options       confirm-deletes false, history-max auto, gitignore false, ignore-litter false, exclude-caches false
+        options       history-max auto, confirm-deletes false, gitignore false, ignore-litter false, exclude-caches false
         deleted here  a\u{1b}
         changed here  1 more
         busy          app.log
