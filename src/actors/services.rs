@@ -74,11 +74,11 @@ requests! {
         OpenPort, OpenForward, CloseForward, AddOffer, StopOffer, ForwardsWanted, WebUiAccess;
     folders, "folders":
         AddFolder, LeaveFolder, PlanSharing, ChangeSharing, FolderOffersWanted, AcceptFolder,
-        RestoreFile, ConflictWanted, ConflictsWanted, ResolveConflict, FoldersWanted, LeftoversWanted,
-        PreviewWanted, FlushFolders,
-        ControlFolder, VersionsWanted, FolderLogWanted, ListFolder, FindPath, ReadPart, FreePath,
-        SelectPaths, ExplainPath, ControlReplica, HostedWanted, ChangeHosting, PlanDisk, BeginDisk,
-        RenewDiskCode, PurgeDisk, EndDisk;
+        RestoreFile, ConflictWanted, ConflictsWanted, ResolveConflict, FoldersWanted,
+        LeftoversWanted, PreviewWanted, FlushFolders, ControlFolder, VersionsWanted,
+        FolderLogWanted, ListFolder, FindPath, ReadPart, FreePath, SelectPaths, ExplainPath,
+        ControlReplica, HostedWanted, ChangeHosting, PlanDisk, BeginDisk, RenewDiskCode, PurgeDisk,
+        EndDisk;
     supervisor, "supervisor":
         ConfigWanted, PendingRestartWanted, Reload, SettingsWanted, ChangeSetting, ChangeTags,
         RefreshRouterPort, Shutdown;

@@ -324,6 +324,9 @@ fn purge_needs_consent_and_removes_only_the_named_history_of_this_machine() {
     save_each(&desk, &nas, "essay", &["draft", "final"]);
     let stored = || files_in(&nas.path(".kith/trash"));
     assert_ne!(nas.try_folder(&["purge", "notes"]).code, Some(0));
+    let preview = nas.try_folder(&["purge", "notes/leak", "--dry-run"]);
+    assert!(preview.stdout.starts_with("this deletes 1 stored version (8 B)"), "{preview:?}");
+    assert!(preview.stderr.contains("nothing was changed"), "{preview:?}");
     assert_eq!(texts(&stored()), ["draft", "password"]);
     assert_eq!(nas.folder_json(&["purge", "notes/leak", "--yes"])["count"], 1);
     assert_eq!(texts(&stored()), ["draft"]);

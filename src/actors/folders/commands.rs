@@ -176,7 +176,9 @@ impl Folders {
                     ctx,
                     move |store: &FolderStore| store.purge(&folder, &path, dry_run),
                     move |actor, purged, ctx| {
-                        actor.tidy(folder, Default::default(), ctx);
+                        if !dry_run {
+                            actor.tidy(folder, Default::default(), ctx);
+                        }
                         caller.answer(
                             purged
                                 .map(|(count, bytes)| FolderDone { count, bytes, ..done })

@@ -193,8 +193,13 @@ async fn leave_folder(
     let AskWithPreview { folder, dry_run } = body.into_inner();
     let what = format!("cannot leave {folder}");
     // A file that was just written may be a last copy. Leaving itself never waits for the disk.
-    let scan = timeout(PREVIEW_SCAN_TIMEOUT, after_a_scan(&context, "leave", &folder));
-    let is_late = dry_run && scan.await.ok().transpose()?.is_none();
+    let mut is_late = false;
+    if dry_run {
+        match timeout(PREVIEW_SCAN_TIMEOUT, after_a_scan(&context, "leave", &folder)).await {
+            Ok(status) => drop(status?),
+            Err(_elapsed) => is_late = true,
+        }
+    }
     let (all, folder) = (current(&context).await?, expand_home(&folder)?);
     let found = find(&all, &folder);
     let mut consequences = found.as_ref().map(|found| of_leaving(found)).unwrap_or_default();

@@ -160,6 +160,21 @@ async fn a_confirmation_is_refused_if_it_would_do_more_than_its_preview_has_said
 }
 
 #[actix::test]
+async fn an_operation_of_several_steps_goes_on_without_its_client() {
+    let fake = Fake::default();
+    let app = init_service(app(context_of(&fake, services(&fake), &Drain::default()))).await;
+    let ask = request(Method::POST, "/api/v1/folders/revert").set_json(json!({"folder": "notes"}));
+    // This drops the request when it first has to wait, as the server does with a lost connection.
+    assert!(futures_util::FutureExt::now_or_never(app.call(ask.to_request())).is_none());
+    let has_ended = async {
+        while !fake.asked.lock().unwrap().iter().any(|asked| asked.ends_with("Revert")) {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(std::time::Duration::from_secs(30), has_ended).await.unwrap();
+}
+
+#[actix::test]
 async fn the_daemon_reads_a_typed_time() {
     let (fake, route) = (Fake::default(), "/api/v1/folders/restore");
     let at = |time| json!({"path": "/srv/notes", "at_ms": time});

@@ -20,7 +20,7 @@ use super::table::{folder_options, reverted};
 use super::{call_and_print, disks, lines, replicas};
 use crate::cli::base::client::Client;
 use crate::cli::base::error::{CliError, Exit};
-use crate::cli::base::output::pretty;
+use crate::cli::base::output::{pretty, print_note};
 use crate::cli::base::prompt;
 use crate::cli::base::terminal_style::print;
 use crate::cli::base::words::sentence;
@@ -73,6 +73,9 @@ pub fn revert(client: &Client, one: &OneFolder, dry_run: bool, yes: bool) -> Res
         ask.shown = Some(plan.changes);
     }
     call_and_print(client, &op::revert_folder(&ask), one.json, |done| reverted(done, dry_run))?;
+    if dry_run {
+        end_preview(one.json);
+    }
     Ok(())
 }
 
@@ -151,7 +154,16 @@ fn show_preview(
         [] => format!("no file of {} would change\n", sentence(&preview.name)),
         consequences => lines(consequences),
     };
-    call_and_print(client, request, json, describe).map(drop)
+    call_and_print(client, request, json, describe)?;
+    end_preview(json);
+    Ok(())
+}
+
+/// The consequences are in the present tense, and could be read as a report.
+fn end_preview(json: bool) {
+    if !json {
+        print_note("this was a dry run, so nothing was changed");
+    }
 }
 
 /// Changes the given options, and prints all options.

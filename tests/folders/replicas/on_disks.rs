@@ -283,7 +283,11 @@ fn a_deleted_folder_is_restored_from_its_disk_by_one_command() {
     let files = laptop.files();
     fs::remove_dir_all(laptop.path("")).unwrap();
     laptop.until_state("missing");
-    laptop.node().tell(&["restore", "notes", "--from", &undo.display().to_string()]);
+    let restore = ["restore", "notes", "--from", &undo.display().to_string()];
+    let plan = laptop.node().tell(&[&restore[..], &["--dry-run"]].concat());
+    assert_eq!(plan, "would fetch the missing directory again\n");
+    assert!(!laptop.path("").exists());
+    assert!(laptop.node().tell(&restore).starts_with("restored "));
     assert_eq!(laptop.files(), files);
 }
 

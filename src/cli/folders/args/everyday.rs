@@ -72,7 +72,7 @@ pub struct SyncArgs {
     #[arg(long, requires = "dir")]
     pub merge: bool,
     /// Only show what other devices would get, and what the rules leave out
-    #[arg(long, requires = "dir")]
+    #[arg(long, requires = "dir", conflicts_with = "receive_only")]
     pub dry_run: bool,
     /// Options of a new folder.
     #[command(flatten)]
