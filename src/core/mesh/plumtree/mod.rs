@@ -16,6 +16,7 @@ mod miss_rate;
 mod missing;
 mod neighbor;
 mod receipts;
+mod truce;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -28,6 +29,7 @@ use self::miss_rate::MissRate;
 use self::missing::MissingBroadcasts;
 use self::neighbor::Neighbor;
 use self::receipts::Receipts;
+use self::truce::Truce;
 use super::gossip::{BroadcastId, EagerPush};
 use super::graph::Graph;
 use super::record::{Record, RecordBody};
@@ -92,6 +94,7 @@ pub(crate) struct Plumtree {
     /// Pings and shouts for neighbors that request them. All other records are in the graph.
     kept: Vec<Record>,
     lag: Lag,
+    truce: Truce,
     pub(super) flood: Option<Flood>,
     follows: FollowSchedule,
     counts: PlumtreeCounters,
@@ -260,10 +263,8 @@ impl Plumtree {
     pub(super) fn duplicate_received(&mut self, now: Time, record: &Record, from: &NodeId) {
         self.counts.duplicates += 1;
         self.neighbor_has(&BroadcastId::of(record), from);
-        // The neighbors of a lost node report it at the same time, each over its own bypasses. Each
-        // report finds another link superfluous, and pruning them all would open the gap again.
         let reports_loss = record.links().is_some_and(|state| !state.lost.is_empty());
-        if self.flood.is_some() || reports_loss {
+        if self.flood.is_some() || (reports_loss && self.truce.spares(now)) {
             return;
         }
         let Some((first, at)) = self.receipts.other_sender(record, from, &self.neighbors) else {
