@@ -75,7 +75,7 @@ requests! {
     folders, "folders":
         AddFolder, LeaveFolder, PlanSharing, ChangeSharing, FolderOffersWanted, AcceptFolder,
         RestoreFile, ConflictWanted, ConflictsWanted, ResolveConflict, FoldersWanted,
-        LeftoversWanted, PreviewWanted, FlushFolders, ControlFolder, VersionsWanted,
+        LeftoversWanted, PreviewWanted, FlushFolders, ControlFolder, VersionsWanted, PastWanted,
         FolderLogWanted, ListFolder, FindPath, ReadPart, FreePath, SelectPaths, ExplainPath,
         ControlReplica, HostedWanted, ChangeHosting, PlanDisk, BeginDisk, RenewDiskCode, PurgeDisk,
         EndDisk;

@@ -115,6 +115,7 @@ pub fn linked() -> PeerRow {
         since_ms: 1_700_000_000_100,
         pinned: true,
         banned: false,
+        held: false,
         problem: None,
         carriers: vec![],
         indirect: None,

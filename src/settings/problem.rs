@@ -234,6 +234,19 @@ impl SettingProblem {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problems(pub Vec<SettingProblem>);
 
+impl Problems {
+    /// The text for somebody who has just entered a value. It lacks the key and the origin, since
+    /// a refused value is in no file.
+    pub fn of_entered_value(&self) -> String {
+        match self.0.as_slice() {
+            [SettingProblem::WrongValue { value, expected, why, .. }] => {
+                format!("expected {expected}, not {value}{}", hint(why))
+            }
+            _ => self.to_string(),
+        }
+    }
+}
+
 impl std::error::Error for Problems {}
 
 impl fmt::Display for Problems {

@@ -83,6 +83,8 @@ fn a_member_is_tagged_queried_renamed_and_removed() {
     for sender in [&nas, &desk] {
         sender.tell(&["shout", "--topic", "deploy", "--tag", "role=web", "for-others"]);
     }
+    let unheard = nas.ask(&["shout", "--tag", "zone", "to-nobody"]).stderr;
+    assert!(unheard.contains("no other online device has these tags"), "{unheard}");
     desk.tell(&["tag", "zone=eu"]);
     nas.tell(&["shout", "--topic", "deploy", "--tag", "zone", "v3"]);
     assert!(!wait_for_line(&desk, "broadcast from nas: [topic deploy] v3").contains("for-others"));

@@ -21,6 +21,7 @@ mod machine;
 pub mod mounts;
 mod only_here;
 mod operations;
+mod past;
 mod paths;
 mod platforms;
 mod privacy;

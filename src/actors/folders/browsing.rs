@@ -1,14 +1,17 @@
 //! Handles requests from the API that list, read, select and free files, and the disk's work for
 //! them.
 
+use std::io;
+
 use actix::{Context, Handler};
 use bytes::Bytes;
 use kith_base::wire::bounded::Text;
 use kith_folders::FolderId;
-use kith_folders::browsing::listing::ListQuery;
-use kith_folders::browsing::{BrowseError, BrowseOutcome, DiskTask, FreeReport, Request};
+use kith_folders::browsing::listing::{ListQuery, Listing};
+use kith_folders::browsing::{BrowseError, BrowseOutcome, DiskTask, FreeReport, Request, Silent};
 use kith_folders::event::Event;
 use kith_folders::explanation::Explanation;
+use kith_folders::filter::Filter;
 use kith_store::folders::{Folder, FolderStore};
 
 use super::super::messages::{
@@ -99,18 +102,30 @@ impl Folders {
         let request = Request::List(query.clone());
         self.browse((folder, request), caller, ctx, move |actor, outcome, caller, ctx| {
             let BrowseOutcome::Pages(pages, silent) = outcome else { unreachable!("{MISMATCH}") };
-            let path = query.path.to_string();
-            let call = move |store: &FolderStore| store.listing(&folder, &query, pages);
-            actor.ports.looks.lane(folder.0).run(ctx, call, move |_, merged, _| {
-                let root = known.map(|known| known.root());
-                caller.answer(merged.map_err(refused).map(|(listing, filter)| FolderListing {
-                    root,
-                    path,
-                    listing,
-                    filter,
-                    silent,
-                }));
-            });
+            let place = (folder, known, query.path.to_string());
+            let read = move |store: &FolderStore| store.listing(&folder, &query, pages);
+            actor.finish_listing(place, silent, read, caller, ctx);
+        });
+    }
+
+    /// Answers with the page that `read` makes.
+    fn finish_listing(
+        &mut self,
+        (folder, known, path): (FolderId, Option<Folder>, String),
+        silent: Silent,
+        read: impl FnOnce(&FolderStore) -> io::Result<(Listing, Filter)> + Send + 'static,
+        caller: Caller<FolderListing>,
+        ctx: &mut Context<Self>,
+    ) {
+        self.ports.looks.lane(folder.0).run(ctx, read, move |_, merged, _| {
+            let root = known.map(|known| known.root());
+            caller.answer(merged.map_err(refused).map(|(listing, filter)| FolderListing {
+                root,
+                path,
+                listing,
+                filter,
+                silent,
+            }));
         });
     }
 }
@@ -120,20 +135,26 @@ impl Handler<ListFolder> for Folders {
 
     fn handle(&mut self, message: ListFolder, ctx: &mut Context<Self>) -> Self::Result {
         let ListFolder { scope, mut query } = message;
-        match scope {
+        let (named, is_ignored) = match scope {
             ListingScope::Offer(folder) => {
                 let (caller, later) = Caller::new();
                 self.list((folder, None), query, caller, ctx);
-                later
+                return later;
             }
-            ListingScope::Named(named) => {
-                self.with_folder(&named, ctx, |actor, known, path, caller, ctx| {
-                    let slash = if path.is_empty() || query.path.is_empty() { "" } else { "/" };
-                    query.path = Text::first_of(&format!("{path}{slash}{}", &*query.path));
-                    actor.list((known.key.id(), Some(known)), query, caller, ctx)
-                })
+            ListingScope::Named(named) => (named, false),
+            ListingScope::Ignored(named) => (named, true),
+        };
+        self.with_folder(&named, ctx, move |actor, known, path, caller, ctx| {
+            let slash = if path.is_empty() || query.path.is_empty() { "" } else { "/" };
+            query.path = Text::first_of(&format!("{path}{slash}{}", &*query.path));
+            let folder = known.key.id();
+            if !is_ignored {
+                return actor.list((folder, Some(known)), query, caller, ctx);
             }
-        }
+            let place = (folder, Some(known), query.path.to_string());
+            let read = move |store: &FolderStore| store.ignored_listing(&folder, &query);
+            actor.finish_listing(place, Silent::default(), read, caller, ctx);
+        })
     }
 }
 

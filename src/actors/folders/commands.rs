@@ -6,15 +6,15 @@ use actix::{Context, Handler};
 use kith_folders::FolderId;
 use kith_folders::event::{Answer, Command, Event};
 use kith_folders::index::FolderPath;
-use kith_folders::restore::{FolderRefusal, RestoreReport, Versions};
+use kith_folders::restore::{FolderRefusal, Past, RestoreReport, Versions};
 use kith_folders::scan::WatchReport;
 use kith_folders::switches::SwitchChanges;
 use kith_store::folders::{AddError, Conflict, Folder, FolderStore};
 use tokio::sync::oneshot;
 
 use super::super::messages::{
-    ConflictWanted, ControlFolder, FolderAction, FolderDone, Refused, ResolveConflict, RestoreFile,
-    VersionsWanted,
+    ConflictWanted, ControlFolder, FolderAction, FolderDone, PastWanted, Refused, ResolveConflict,
+    RestoreFile, VersionsWanted,
 };
 use super::Folders;
 use super::requests::{Later, later, refused};
@@ -324,6 +324,18 @@ impl Handler<RestoreFile> for Folders {
                 if let Answer::Restored(report) = answer { Some(report) } else { None }
             };
             actor.command(folder.key.id(), Command::Restore(path, options), caller, result, ctx);
+        })
+    }
+}
+
+impl Handler<PastWanted> for Folders {
+    type Result = Later<Past>;
+
+    fn handle(&mut self, message: PastWanted, ctx: &mut Context<Self>) -> Self::Result {
+        let PastWanted { path, query } = message;
+        self.with_folder(&path, ctx, |actor, folder, path, caller, ctx| {
+            let result = |answer| if let Answer::Past(past) = answer { Some(past) } else { None };
+            actor.command(folder.key.id(), Command::Past(path, query), caller, result, ctx);
         })
     }
 }

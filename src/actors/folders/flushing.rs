@@ -48,11 +48,11 @@ impl Flush {
         let left = rows.iter().filter(|row| !row.members.is_empty()).filter_map(|row| {
             let name = actor.name_of(row.folder);
             if row.safety.only_here > 0 {
-                let changes = quantity(row.safety.only_here, "change");
+                let files = quantity(row.safety.only_here, "file");
                 let paths = &row.safety.only_here_paths;
                 let shown = paths.len().min(ITEMS_NAMED).min(row.safety.only_here as usize);
                 let named = first_few(&paths[..shown]);
-                Some(format!("{name}: no other device has confirmed {changes}, such as {named}"))
+                Some(format!("{name}: no other device has confirmed {files}, such as {named}"))
             } else {
                 let is_unread = row.scanned && row.unpublished.since_ms.is_some();
                 is_unread.then(|| format!("{name}: the last saves were not sent"))

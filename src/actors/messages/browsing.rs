@@ -28,6 +28,8 @@ pub struct ListFolder {
 pub enum ListingScope {
     /// A folder's name, or an absolute path in it, which need not exist.
     Named(PathBuf),
+    /// As `Named`, but only what the ignore rules leave out on this disk.
+    Ignored(PathBuf),
     /// A folder that is offered.
     Offer(FolderId),
 }

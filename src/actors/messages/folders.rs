@@ -10,7 +10,7 @@ use actix::Message;
 use kith_folders::browsing::search::Search;
 use kith_folders::filter::Selection;
 use kith_folders::problem::FolderProblem;
-use kith_folders::restore::{RestoreOptions, RestoreReport, Versions};
+use kith_folders::restore::{Past, PastQuery, RestoreOptions, RestoreReport, Versions};
 use kith_folders::sharing::{self, FolderGrant, ShareCommand, ShareError, SharePlan, ShareRow};
 use kith_folders::status::LogEntry;
 use kith_folders::switches::{SwitchChanges, Switches};
@@ -118,6 +118,15 @@ pub struct VersionsWanted {
     pub path: PathBuf,
     /// List only the files that this finds, each with at most one earlier version.
     pub search: Option<Search>,
+}
+
+/// To the Folders actor: list a directory as it was, or its deleted files.
+#[derive(Message)]
+#[rtype(result = "Result<Past, Refused>")]
+pub struct PastWanted {
+    /// The directory, absolute.
+    pub path: PathBuf,
+    pub query: PastQuery,
 }
 
 /// To the Folders actor: list the latest changes, newest first.

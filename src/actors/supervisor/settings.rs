@@ -93,7 +93,15 @@ impl Supervisor {
         };
         let text = choose(&before, &key, value.as_deref()).map_err(refused)?;
         let sources = Sources { chosen: Some(text.clone()), ..self.boot.sources.clone() };
-        let loaded = load(&sources).map_err(refused)?;
+        let loaded = load(&sources).map_err(|problems| {
+            // If the settings are wrong without the new value, the origin matters.
+            let was_valid = load(&self.boot.sources).is_ok();
+            refused(if was_valid { problems.of_entered_value() } else { problems.to_string() })
+        })?;
+        let downloads = &loaded.settings.pieces.dir;
+        if *downloads != self.boot.loaded.settings.pieces.dir && downloads.is_file() {
+            return Err(refused(format!("{} is a file, not a directory", downloads.display())));
+        }
         if value.is_some() && !loaded.is_chosen(&key) {
             let origin = loaded.origin(&key).unwrap_or_default();
             return Err(refused(format!("it is overridden by {origin}")));

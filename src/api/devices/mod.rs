@@ -2,6 +2,7 @@
 
 pub(crate) mod commands;
 pub mod export;
+pub mod obstacle;
 pub mod path;
 pub mod query;
 pub(crate) mod read;

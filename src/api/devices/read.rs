@@ -10,6 +10,7 @@ use kith_text::program::KITH;
 use serde::Deserialize;
 
 use super::export::{self, svg};
+use super::obstacle::Obstacle;
 use super::shapes::commands::Ready;
 use super::shapes::peers::Peers;
 use super::shapes::{self, Graph, Health, Path, Status, Why};
@@ -239,16 +240,19 @@ async fn why(context: web::Data<ApiContext>, named: web::Path<Named>) -> Answer<
         Err(_) => lookup::named(&context, &named.who).await?,
     };
     let evidence = context.ask(WhyWanted { peer }).await?;
+    let rows = context.ask(PeersWanted).await?;
     let view = context.view();
     let node = view.node(&peer);
     let outdated = node.and_then(|node| {
         let text = format!("{}; upgrade it", node.outdated_version()?);
         Some(Evidence { at_ms: node.since_ms, text })
     });
+    let state = node.map_or(shapes::NodeState::Unknown, |n| n.state.into());
     answer(Why {
         id: HexId(peer),
         label: view.label(&peer).to_owned(),
-        state: node.map_or(shapes::NodeState::Unknown, |n| n.state.into()),
+        state,
+        obstacle: Obstacle::of(state, rows.iter().find(|row| row.id == Some(peer))),
         evidence: outdated.into_iter().chain(evidence).collect(),
     })
 }

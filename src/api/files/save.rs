@@ -3,9 +3,10 @@
 //! The page requests a link, and the browser then downloads from this link. For a download the browser sends the
 //! session's cookie but no page key, so the link contains a secret of its own.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -27,11 +28,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::access::only;
 use crate::base::answers::{Answer, answer, on_disk};
+use crate::base::bodies::PATHS_BODY_BYTES_MAX;
 use crate::base::context::ApiContext;
 use crate::base::failure::{Code, Failure};
 use crate::base::local_path::absolute;
 use crate::base::operation::operations;
-use crate::base::state::links::SaveLinks;
+use crate::base::state::links::{LinkTarget, SaveLinks};
 
 /// The beginning of the paths of links.
 const LINKS: &str = "/api/v1/saved/";
@@ -52,7 +54,7 @@ operations! {
     ///
     /// The file or directory must be shared, downloaded, or in a synced folder. The link
     /// expires an hour after its last use.
-    save: post "/api/v1/save" (AskSave) -> FileLink;
+    save: post "/api/v1/save" (AskSave) -> FileLink, body_max(PATHS_BODY_BYTES_MAX);
         [tag = "files"] 200 "the link", 409 "the request was refused";
     /// Downloads the file or directory of a link
     ///
@@ -76,6 +78,9 @@ pub struct AskSave {
     /// Whether a directory gets a link, too. The link of a directory leads to a zip archive.
     #[serde(default)]
     pub archive: bool,
+    /// Limits the archive to these absolute paths below the directory, with all that is in them.
+    #[serde(default)]
+    pub only: Vec<String>,
 }
 
 /// Response to `POST save`.
@@ -95,19 +100,37 @@ async fn save(
     let folders = context.ask(FoldersWanted).await?;
     let mut roots: Vec<PathBuf> = folders.into_iter().map(|folder| folder.path).collect();
     roots.extend(context.pieces().files.iter().map(|file| file.path.clone()));
+    let selected = body.only.iter().map(|one| below(&path, one));
+    let selected = selected.collect::<Result<Vec<_>, _>>()?;
     let found = on_disk(move || {
         let path = local_files::find_below(&roots, &path)?;
-        let directory = path.is_dir();
+        let only = BTreeSet::from_iter(selected.iter().map(|one| path.join(one)));
+        let target = LinkTarget { path, only: Arc::new(only) };
+        let directory = target.path.is_dir();
         if directory && archive {
             // A browser does not say why a download fails, so errors are found before the link is made.
-            ZipArchive::of(&path)?;
+            archive_of(&target)?;
         }
-        Ok((!directory || archive, path))
+        Ok((!directory || archive, target))
     });
-    let (linked, path) = found.await.map_err(|error| cannot_read(&body.path, &error))?;
+    let (linked, target) = found.await.map_err(|error| cannot_read(&body.path, &error))?;
     let run = context.sessions.scope(&request).run;
-    let link = || Ok(format!("{LINKS}{}", context.links.make(path, run, Instant::now())?));
+    let link = || Ok(format!("{LINKS}{}", context.links.make(target, run, Instant::now())?));
     answer(FileLink { url: linked.then(link).transpose()? })
+}
+
+/// An absolute path, relative to a directory above it.
+fn below(directory: &Path, text: &str) -> Result<PathBuf, Failure> {
+    let is_plain = |path: &&Path| path.components().all(|one| matches!(one, Component::Normal(_)));
+    let path = absolute(text)?;
+    let relative = path.strip_prefix(directory).ok().filter(is_plain);
+    relative.map(Path::to_owned).ok_or_else(|| {
+        Failure::usage(format!("{text} is not below the directory"), "name only paths in it")
+    })
+}
+
+fn archive_of(LinkTarget { path, only }: &LinkTarget) -> io::Result<ZipArchive> {
+    if only.is_empty() { ZipArchive::of(path) } else { ZipArchive::of_some(path, only) }
 }
 
 fn cannot_read(path: &str, error: &io::Error) -> Failure {
@@ -128,14 +151,15 @@ async fn saved(
     request: HttpRequest,
 ) -> Result<HttpResponse, Failure> {
     let run = context.sessions.scope(&request).run;
-    let Some(path) = context.links.find(&linked.key, &run, Instant::now()) else {
+    let Some(target) = context.links.find(&linked.key, &run, Instant::now()) else {
         let why = "it expired after an hour without use, or kith has restarted";
         let (status, remedy) = (StatusCode::NOT_FOUND, "download the file again from the web UI");
         return Err(Failure::new(status, Code::NotFound, "this link does not work", why, remedy));
     };
-    if path.is_dir() {
-        return saved_directory(&context.links, path).await;
+    if target.path.is_dir() {
+        return saved_directory(&context.links, target).await;
     }
+    let path = target.path;
     let opened = path.clone();
     let opened = on_disk(move || local_files::open(&opened)).await;
     let shown = path.display().to_string();
@@ -165,7 +189,8 @@ pub(crate) fn ranged(
 }
 
 /// Answers with a directory as a zip archive.
-async fn saved_directory(links: &SaveLinks, path: PathBuf) -> Result<HttpResponse, Failure> {
+async fn saved_directory(links: &SaveLinks, target: LinkTarget) -> Result<HttpResponse, Failure> {
+    let path = &target.path;
     let (shown, one) = (path.display().to_string(), Arc::clone(&links.archives));
     if Arc::strong_count(&one) > ARCHIVES_MAX + 1 {
         let why =
@@ -173,7 +198,7 @@ async fn saved_directory(links: &SaveLinks, path: PathBuf) -> Result<HttpRespons
         return Err(cannot_read(&shown, &io::Error::other(why)));
     }
     let name = [path.file_name().unwrap_or_default().as_encoded_bytes(), b".zip"].concat();
-    let archive = on_disk(move || ZipArchive::of(&path)).await;
+    let archive = on_disk(move || archive_of(&target)).await;
     let archive = archive.map_err(|error| cannot_read(&shown, &error))?;
     let bytes = archive.bytes();
     let chunks = stream::unfold(Some((archive, one)), move |archive| {
@@ -271,16 +296,16 @@ mod tests {
     #[test]
     fn links_are_bounded_and_end() {
         let (links, now) = (SaveLinks::default(), Instant::now());
-        let first = links.make("/a".into(), "run".into(), now).unwrap();
-        assert_eq!(links.find(&first, "run", now), Some("/a".into()));
+        let first = links.make(LinkTarget::whole("/a"), "run".into(), now).unwrap();
+        assert_eq!(links.find(&first, "run", now), Some(LinkTarget::whole("/a")));
         assert_eq!(links.find("", "run", now), None);
         let half = now + LINK_LIFE / 2;
         assert!(links.find(&first, "run", half).is_some(), "each use extends its lifetime");
         assert!(links.find(&first, "run", now + LINK_LIFE).is_some());
         assert!(links.find(&first, "run", now + LINK_LIFE * 3).is_none());
-        let first = links.make("/a".into(), "run".into(), now).unwrap();
+        let first = links.make(LinkTarget::whole("/a"), "run".into(), now).unwrap();
         for _ in 0..LINKS_MAX {
-            links.make("/b".into(), "run".into(), now).unwrap();
+            links.make(LinkTarget::whole("/b"), "run".into(), now).unwrap();
         }
         assert!(links.find(&first, "run", now).is_none(), "it made room");
     }

@@ -27,6 +27,7 @@ use crate::base::context::ApiContext;
 use crate::base::failure::{Code, Failure};
 use crate::base::local_path::{absolute, expand_home};
 use crate::base::operation::operations;
+use crate::base::state::links::LinkTarget;
 use crate::files::save::{disposition, ranged, read};
 
 /// Even a file that is opened in a tab of its own has no origin, and runs nothing.
@@ -137,7 +138,9 @@ async fn folder_key(
     let what = format!("cannot read {}", body.folder);
     let found = find(&context, PathBuf::from(&*expand_home(&body.folder)?), &what).await?;
     let run = context.sessions.scope(&request).run;
-    answer(FolderKey { key: context.links.make(found.root, run, Instant::now())? })
+    answer(FolderKey {
+        key: context.links.make(LinkTarget::whole(found.root), run, Instant::now())?,
+    })
 }
 
 async fn folder_content(
@@ -151,7 +154,7 @@ async fn folder_content(
         if !context
             .links
             .find(key, &context.sessions.scope(&request).run, Instant::now())
-            .is_some_and(|top| is_plain && path.starts_with(top))
+            .is_some_and(|top| is_plain && path.starts_with(top.path))
         {
             let why = "its key has expired, or is for another folder";
             return Err(Failure::new(

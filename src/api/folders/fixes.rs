@@ -58,15 +58,7 @@ impl Folder {
             _ => None,
         };
         let disk = replica.and_then(MemberProgress::disk);
-        // Dismissing the alert would not release the changes.
-        let is_held = matches!(problem, FolderProblem::MassChange(_))
-            && self.holds.iter().any(|hold| hold.reason == HoldReason::MassChange);
-        let helps = |fix: &&Fix| !(is_held && fix.action == FixAction::Dismiss);
-        let usable = FolderCase::of(problem)
-            .fixes
-            .iter()
-            .filter(helps)
-            .filter(|fix| self.can_use(fix, disk));
+        let usable = FolderCase::of(problem).fixes.iter().filter(|fix| self.can_use(fix, disk));
         usable.map(|fix| self.with_details(self.command(fix, disk), problem)).collect()
     }
 
@@ -76,6 +68,9 @@ impl Folder {
             FixCondition::Alone => self.members.is_empty(),
             FixCondition::Disk => disk.is_some(),
             FixCondition::Device => disk.is_none(),
+            FixCondition::Published => {
+                self.holds.iter().all(|hold| hold.reason != HoldReason::MassChange)
+            }
         };
         // A receive-only folder publishes nothing.
         fix.condition.is_none_or(holds) && !(self.receive_only && fix.action == FixAction::Confirm)

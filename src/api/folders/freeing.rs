@@ -6,6 +6,7 @@ use actix_web::web;
 use kith_actors::messages::{FolderAction, FoundPath, FreePath};
 use kith_folders::browsing::FreeScope;
 use kith_folders::index::FolderPath;
+use kith_text::{first_few, quantity, size};
 use serde::{Deserialize, Serialize};
 
 use super::control::act;
@@ -18,6 +19,9 @@ use crate::base::bodies::PATHS_BODY_BYTES_MAX;
 use crate::base::context::ApiContext;
 use crate::base::failure::Failure;
 use crate::base::operation::operations;
+
+/// Maximum number of kept files that the consequences name.
+const KEPT_NAMED: usize = 10;
 
 operations! {
     /// Returns paths, or a whole folder, to on demand
@@ -62,6 +66,35 @@ pub struct Freed {
     /// Why not all files were looked at, if they were not.
     #[cfg_attr(test, schema(required))]
     pub stopped: Option<String>,
+    /// What was freed and what stays, in words. Untrusted text until it is escaped.
+    pub consequences: Vec<String>,
+}
+
+impl Freed {
+    fn explained(self) -> Freed {
+        let holders = Vec::from_iter(self.holders.iter().map(|one| one.label.clone()));
+        let mut lines = vec![match self.files {
+            0 => "freed nothing".to_owned(),
+            files => {
+                let (bytes, files) = (size(self.bytes), quantity(files, "file"));
+                format!("freed {bytes} in {files}, confirmed by {}", first_few(&holders))
+            }
+        }];
+        lines.extend(self.single.iter().map(|one| {
+            let files = quantity(one.files, "file");
+            format!("warning: only one confirmed copy remains of {files}, on {}", one.member.label)
+        }));
+        let kept = self.kept.iter().take(KEPT_NAMED);
+        lines.extend(kept.map(|file| format!("kept {}: {}", file.path, file.why)));
+        if self.kept_files > KEPT_NAMED as u64 {
+            let files = quantity(self.kept_files, "file");
+            lines.push(format!("kept {} in {files} altogether", size(self.kept_bytes)));
+        }
+        lines.extend(self.unasked.iter().map(|UnaskedMember { member, why }| {
+            format!("{} {why}, so its copies do not count", member.label)
+        }));
+        Freed { consequences: lines, ..self }
+    }
 }
 
 /// Files of which one member has the only confirmed copy.
@@ -111,7 +144,7 @@ pub(super) async fn free(
     let view = context.view();
     let single = report.single.into_iter();
     let kept = report.kept.first.into_iter();
-    Ok(Freed {
+    let freed = Freed {
         files: report.files,
         bytes: report.bytes,
         holders: report.holders.into_iter().map(|id| labelled(id, &view)).collect(),
@@ -126,5 +159,7 @@ pub(super) async fn free(
             .collect(),
         unasked: unasked(&report.silent, &view),
         stopped: report.stopped,
-    })
+        consequences: Vec::new(),
+    };
+    Ok(freed.explained())
 }

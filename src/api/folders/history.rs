@@ -236,19 +236,23 @@ async fn restore_file(
     context: web::Data<ApiContext>,
     body: web::Json<AskRestore>,
 ) -> Answer<Restored> {
+    answer(restore(&context, &body).await?)
+}
+
+pub(super) async fn restore(context: &ApiContext, body: &AskRestore) -> Result<Restored, Failure> {
     let to = body.to.as_deref().map(absolute).transpose()?;
-    let mut select = selection(&body)?;
-    let restore = Restore::prepare(&context, &body).await?;
+    let mut select = selection(body)?;
+    let restore = Restore::prepare(context, body).await?;
     if restore.is_recreated && body.dry_run {
         // A folder that has stopped can plan nothing more.
-        return answer(Restored { recreated: true, ..Restored::default() });
+        return Ok(Restored { recreated: true, ..Restored::default() });
     } else if restore.is_recreated && select == Select::Previous {
         select = Select::At(unix_ms());
     }
     let options =
         RestoreOptions { select, to: to.as_deref().map(path_text), dry_run: body.dry_run };
     let message = RestoreFile { path: absolute(&body.path)?, options };
-    let labels = Labels::of(&context).await?;
+    let labels = Labels::of(context).await?;
     let report = match context.ask_patiently(message).await? {
         Ok(report) => report,
         Err(refused) => return Err(restore.refusal(refused.why).await),
@@ -287,7 +291,7 @@ async fn restore_file(
         recreated: restore.is_recreated,
         ..Restored::default()
     };
-    answer(restore.explain(restored).await?)
+    restore.explain(restored).await
 }
 
 fn selection(ask: &AskRestore) -> Result<Select, Failure> {
@@ -309,12 +313,16 @@ fn selection(ask: &AskRestore) -> Result<Select, Failure> {
         }
         (Some(_), Some(_)) => Err(Failure::usage("version and at_ms conflict", "send only one")),
         (Some(number), None) => Ok(Select::Number(number)),
-        (None, Some(at_ms)) if at_ms > unix_ms() + CLOCK_SLACK_MS => {
-            Err(Failure::usage("that time is in the future", "choose an earlier time"))
-        }
-        (None, Some(at_ms)) => Ok(Select::At(at_ms)),
+        (None, Some(at_ms)) => in_the_past(at_ms).map(Select::At),
         (None, None) => Ok(Select::Previous),
     }
+}
+
+pub(super) fn in_the_past(at_ms: u64) -> Result<u64, Failure> {
+    if at_ms > unix_ms() + CLOCK_SLACK_MS {
+        return Err(Failure::usage("that time is in the future", "choose an earlier time"));
+    }
+    Ok(at_ms)
 }
 
 #[derive(Deserialize)]
@@ -405,14 +413,14 @@ async fn changes_in(
 }
 
 /// Names the holders of versions. Only a folder knows its disks.
-struct Labels(Vec<ShownFolder>, Arc<View>);
+pub(super) struct Labels(Vec<ShownFolder>, Arc<View>);
 
 impl Labels {
-    async fn of(context: &ApiContext) -> Result<Labels, Failure> {
+    pub async fn of(context: &ApiContext) -> Result<Labels, Failure> {
         Ok(Labels(context.ask(FoldersWanted).await?, context.view()))
     }
 
-    fn all(&self, ids: impl IntoIterator<Item = NodeId>) -> Vec<FolderMember> {
+    pub fn all(&self, ids: impl IntoIterator<Item = NodeId>) -> Vec<FolderMember> {
         let Labels(folders, view) = self;
         let label = |id: NodeId| {
             let folder =

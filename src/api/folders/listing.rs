@@ -160,6 +160,9 @@ struct ListingQuery {
     dir: Option<String>,
     /// Lists the entries at any depth whose names contain this text, ignoring case.
     search: Option<String>,
+    /// With `folder`: lists only what the ignore rules leave out here, which a search otherwise
+    /// omits. This reads all directories.
+    ignored: Option<bool>,
     /// The order of files; by name unless it is given.
     #[cfg_attr(test, param(inline))]
     sort: Option<Order>,
@@ -220,6 +223,9 @@ async fn folder_listing(
 ) -> Answer<FolderListing> {
     let page = query.page()?;
     let (scope, named) = match (&query.folder, &query.offer) {
+        (Some(folder), None) if query.ignored == Some(true) => {
+            (ListingScope::Ignored(name_or_path(folder)?), folder.clone())
+        }
         (Some(folder), None) => (ListingScope::Named(name_or_path(folder)?), folder.clone()),
         (None, Some(offer)) => {
             let (id, offer) = offers::named(&context, offer).await?;
@@ -311,6 +317,14 @@ pub(super) fn unasked(silent: &Silent, view: &View) -> Vec<UnaskedMember> {
     described.collect()
 }
 
+pub(super) fn kind_of(shape: Shape) -> LocalItemKind {
+    match shape {
+        Shape::Directory => LocalItemKind::Directory,
+        Shape::Link => LocalItemKind::Symlink,
+        Shape::File(_) => LocalItemKind::File,
+    }
+}
+
 fn entry(listed: ListedItem, root: Option<&PathBuf>, filter: &Filter, view: &View) -> ListedEntry {
     let ListedItem { item, here, held, holders } = listed;
     let (path, selection) = (&*item.path, &filter.selection);
@@ -318,11 +332,7 @@ fn entry(listed: ListedItem, root: Option<&PathBuf>, filter: &Filter, view: &Vie
     ListedEntry {
         relative: path.to_owned(),
         path: root.map(|root| path_text(&paths::below(root, path))),
-        kind: match item.shape {
-            Shape::Directory => LocalItemKind::Directory,
-            Shape::Link => LocalItemKind::Symlink,
-            Shape::File(_) => LocalItemKind::File,
-        },
+        kind: kind_of(item.shape),
         bytes: item.extent.bytes,
         files: item.extent.files,
         modified_ms: item.extent.modified_ns.div_euclid(1_000_000),

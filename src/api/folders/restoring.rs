@@ -73,7 +73,8 @@ impl<'a> Restore<'a> {
 
     /// Adds the consequences and the advice to a result.
     pub async fn explain(&self, restored: Restored) -> Result<Restored, Failure> {
-        let mut consequences = doubts(self.ask, &restored);
+        let Restored { approximate, unasked, undated, .. } = &restored;
+        let mut consequences = doubts(self.ask.at_ms.is_some(), *approximate, unasked, undated);
         if self.ask.to.is_none() && restored.failed == 0 {
             return Ok(Restored { consequences, ..restored });
         }
@@ -134,15 +135,19 @@ async fn fetch_again(
     wait(context, &ask).await.map(drop)
 }
 
-/// Why other versions than the restored ones may be the right ones.
-fn doubts(ask: &AskRestore, restored: &Restored) -> Vec<String> {
-    let Restored { approximate, unasked, undated, .. } = restored;
+/// Why other versions than the chosen ones may be the right ones.
+pub(super) fn doubts(
+    is_by_time: bool,
+    approximate: u64,
+    unasked: &[FolderMember],
+    undated: &[FolderMember],
+) -> Vec<String> {
     let names = |members: &[FolderMember]| {
         Vec::from_iter(members.iter().map(|member| member.label.as_str())).join(", ")
     };
     let mut doubts = Vec::new();
-    if *approximate > 0 {
-        let files = quantity(*approximate, "file");
+    if approximate > 0 {
+        let files = quantity(approximate, "file");
         doubts.push(format!("no history has the exact version of {files}; an older one is used"));
     }
     if !unasked.is_empty() {
@@ -152,7 +157,7 @@ fn doubts(ask: &AskRestore, restored: &Restored) -> Vec<String> {
         doubts
             .push(format!("the history on {} cannot tell the state at that time", names(undated)));
     }
-    if ask.at_ms.is_some() && !(unasked.is_empty() && undated.is_empty()) {
+    if is_by_time && !(unasked.is_empty() && undated.is_empty()) {
         doubts.push("changes that had not reached this device by that time may be missing".into());
     }
     doubts

@@ -99,7 +99,9 @@ pub(super) async fn gather(context: &ApiContext) -> Result<Assessment, Failure> 
         }
         let problems = shown.problems();
         let folder = folders.entry(row.folder).or_insert(described(shown, &view));
-        of_folders.push(FolderFacts { row, problems, open_offers: folder.open_offers.clone() });
+        let open_offers = folder.open_offers.clone();
+        let is_partial = folder.on_demand || !folder.freed.is_empty();
+        of_folders.push(FolderFacts { row, problems, open_offers, is_partial });
     }
     let known = Facts {
         now_ms: unix_ms(),

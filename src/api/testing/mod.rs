@@ -14,7 +14,7 @@ use kith_actors::messages::*;
 use kith_actors::services::Recipients;
 use kith_folders::browsing::listing::{Lister, ListingPage, Shape, merge};
 use kith_folders::replica::status::{ReplicaCommand, VerifyReport};
-use kith_folders::restore::{RestoreOptions, RestoreReport, Versions};
+use kith_folders::restore::{Past, RestoreOptions, RestoreReport, Versions};
 use kith_folders::sharing::SharePlan;
 use kith_folders::status::{Action, LogEntry};
 use kith_mesh::peers::PeerProblem;
@@ -289,6 +289,7 @@ answers!(
     |fake, m| format!("versions {}", m.path.display()),
     fake.result(Versions { versions: vec![samples::file_version()], ..Versions::default() })
 );
+answers!(PastWanted, |fake, m| format!("past {}", m.path.display()), fake.result(Past::default()));
 answers!(
     FolderLogWanted,
     |fake, m| match &m.scope {

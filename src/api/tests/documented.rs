@@ -108,6 +108,7 @@ fn example(path: &str) -> String {
         "/api/v1/folders/disks" => format!("{path}?path=/"),
         "/api/v1/folders/why"
         | "/api/v1/folders/versions"
+        | "/api/v1/folders/past"
         | "/api/v1/folders/conflict"
         | "/api/v1/folders/content" => {
             format!("{path}?path=/srv/notes")

@@ -200,7 +200,12 @@ async fn path_and_why_find_who_is_meant() {
           "at_ms": 5,
           "text": "its socket was closed without a goodbye"
         }
-      ]
+      ],
+      "obstacle": {
+        "why": "it does not answer",
+        "remedy": "switch it on; if it is running, kith doctor on both devices finds what blocks the connection",
+        "is_own": false
+      }
     }
     "#);
     assert_eq!(get(&fake, "/api/v1/why/mallory").await.1["state"], "unknown");

@@ -28,6 +28,12 @@ pub fn shout(
     let ask =
         AskShout { text: words.join(" "), topic: topic.map(Into::into), tags: only.tags.clone() };
     let told = client.call(&op::shout(&ask))?;
+    if !only.tags.is_empty() {
+        let tagged = client.call(&op::peers().with("tag", only.tags.join(",")))?.peers;
+        if !tagged.iter().any(|peer| peer.is_online()) {
+            print_note("warning: no other online device has these tags");
+        }
+    }
     let outlook = match (told.confirmed, only.tags.is_empty()) {
         (true, true) => "to be relayed to all devices",
         (true, false) => "to be relayed to any online devices that have these tags",

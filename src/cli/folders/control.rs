@@ -49,7 +49,7 @@ pub fn confirm(client: &Client, one: &OneFolder, dry_run: bool, yes: bool) -> Re
     if !yes && is_attended() {
         let consequences = client.call(&op::confirm_folder(&ask))?.consequences;
         if !consequences.is_empty() {
-            prompt::warn_unless_unattended(lines(&consequences).trim_end(), false)?;
+            prompt::warn(lines(&consequences).trim_end(), false)?;
         }
         ask.shown = Some(consequences);
     }

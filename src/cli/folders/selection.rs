@@ -14,7 +14,7 @@ use kith_text::{first_few, quantity, size};
 use super::args::SomePaths;
 use super::matching::{look_up, targets};
 use super::naming::{self, is_missing};
-use super::{call_and_print, table};
+use super::{call_and_print, lines};
 use crate::cli::base::client::Client;
 use crate::cli::base::error::{CliError, Exit};
 use crate::cli::base::output::{pretty, print_note};
@@ -150,8 +150,8 @@ pub fn free(client: &Client, args: &SomePaths) -> Result<(), CliError> {
     }
     for_each_folder(client, args, to_free, |paths| {
         let named = first_few(&paths);
-        let freed =
-            call_and_print(client, &op::free_paths(&AskFree { paths }), args.json, table::freed)?;
+        let request = op::free_paths(&AskFree { paths });
+        let freed = call_and_print(client, &request, args.json, |done| lines(&done.consequences))?;
         let remedy = format!("they are synced as before; run this again after {KITH} folder wait");
         verdict(
             &freed,
@@ -222,7 +222,7 @@ fn excluded(done: &Excluded, path: &str, is_missing: bool) -> String {
     };
     let more = match &done.freed {
         Some(_) if is_missing => "freed nothing, because nothing is at this path here\n".into(),
-        Some(freed) => table::freed(freed),
+        Some(freed) => lines(&freed.consequences),
         None if is_missing => String::new(),
         None => "with --free, it removes the local files that another member confirms\n".into(),
     };

@@ -29,7 +29,7 @@ use super::replica::disk::Disks;
 use super::replica::job::{Done, ReplicaJob};
 use super::replica::protocol::ReplicaError;
 use super::replica::status::{ReplicaCommand, VerifyReport};
-use super::restore::{FolderRefusal, RestoreOptions, RestoreReport, Versions};
+use super::restore::{FolderRefusal, Past, PastQuery, RestoreOptions, RestoreReport, Versions};
 pub use super::scan::Found;
 use super::scan::{ScanConditions, ScanReport, Scope, WatchReport};
 use super::sharing::{ShareBook, ShareCommand, ShareError};
@@ -78,6 +78,8 @@ pub enum Command {
     Versions(FolderPath),
     /// List the files below a path that a search finds, each with its last earlier version.
     Find(FolderPath, Search),
+    /// List a directory as it was, or its deleted files.
+    Past(FolderPath, PastQuery),
     /// Restore versions at and below a path.
     Restore(FolderPath, RestoreOptions),
     /// Act on an encrypted replica.
@@ -89,6 +91,7 @@ pub enum Answer {
     /// It is done, and concerned this many paths or alerts.
     Done(u64),
     Versions(Versions),
+    Past(Past),
     Restored(RestoreReport),
     Verified(VerifyReport),
 }

@@ -58,6 +58,8 @@ pub struct Finding {
     pub count: u64,
     /// Whether it may pass by itself, as when a transfer is running.
     pub(super) may_pass: bool,
+    /// Whether it may be about files that this device does not keep, and so cannot watch.
+    pub(super) is_out_of_sight: bool,
     /// The other devices on which its cause may be.
     pub(super) depends_on: Vec<NodeId>,
 }
@@ -78,13 +80,14 @@ impl Finding {
             since_ms: None,
             count: 0,
             may_pass: false,
+            is_out_of_sight: false,
             depends_on: Vec::new(),
         }
     }
 
     pub(super) fn severity(&self) -> Severity {
         match (&self.source, self.key.kind.rules().reach) {
-            (Source::Report, Reach::AsNote) => Severity::Note,
+            (Source::Report, Reach::AsNote) if !self.is_out_of_sight => Severity::Note,
             _ => self.key.kind.severity(),
         }
     }

@@ -29,6 +29,8 @@ pub enum FixCondition {
     Disk,
     /// It is about a backup on another device.
     Device,
+    /// The folder holds no mass change back. Dismissing an alert would not release one.
+    Published,
 }
 
 impl Fix {

@@ -20,6 +20,8 @@ pub struct FolderFacts {
     pub problems: Vec<FolderProblem>,
     /// The names of the devices that have not accepted it yet.
     pub open_offers: Vec<String>,
+    /// Whether some of its files are only on other devices.
+    pub is_partial: bool,
 }
 
 impl FolderFacts {

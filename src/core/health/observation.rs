@@ -206,6 +206,7 @@ fn reported(node: &NodeView, problem: &Reported, facts: &Facts) -> Option<Findin
         if !node.state.is_online() && folder.member_ids().all(|member| member != node.id) {
             return None;
         }
+        finding.is_out_of_sight = folder.is_partial;
         if problem.kind == Kind::OnlyHere {
             finding.depends_on = folder.member_ids().chain([facts.view.me]).collect();
         }

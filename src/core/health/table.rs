@@ -136,7 +136,7 @@ kinds! {
     };
     29 MassChange "mass-change" Warning Folders AtOnce(0), AsNote []
         "many files were deleted or rewritten" "" {
-        MassChange(_) => MassChange Some("mass_change"), None, [UNDO, Fix::dismiss("accept it")];
+        MassChange(_) => MassChange Some("mass_change"), None, [UNDO, Fix::dismiss("accept it").only(Published)];
     };
     30 RemovedDevice "removed-device" Warning Folders AtOnce(0), AsNote []
         "a device has changed files after its removal" "" {

@@ -5,6 +5,7 @@
 
 mod zip;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -83,6 +84,21 @@ impl ZipArchive {
     /// An archive of all that is in `dir`, except sockets, devices and kith's own files.
     pub fn of(dir: &Path) -> io::Result<ZipArchive> {
         ZipArchive::without(dir, &mut |path, _| Ok(path.ends_with(OWN_DIRECTORY)))
+    }
+
+    /// An archive of these paths below `dir`, with all that is in them. Fails if one is missing.
+    pub fn of_some(dir: &Path, only: &BTreeSet<PathBuf>) -> io::Result<ZipArchive> {
+        let mut missing = BTreeSet::from_iter(only.iter().map(PathBuf::as_path));
+        let leading = BTreeSet::from_iter(only.iter().flat_map(|path| path.ancestors()));
+        let archive = ZipArchive::without(dir, &mut |path, _| {
+            missing.remove(path);
+            let is_wanted = leading.contains(path) || path.ancestors().any(|up| only.contains(up));
+            Ok(!is_wanted || path.ends_with(OWN_DIRECTORY))
+        })?;
+        match missing.first() {
+            Some(path) => Err(io::Error::other(format!("{} is missing", path.display()))),
+            None => Ok(archive),
+        }
     }
 
     /// An archive without the entries that `is_left_out` selects by their path, and by whether they are directories.
@@ -363,6 +379,23 @@ mod tests {
         }
         assert!(rest.starts_with(b"PK\x01\x02"));
         contents
+    }
+
+    #[test]
+    fn a_selection_has_its_paths_with_all_below_them_and_lacks_none() {
+        let dir = tempfile::tempdir().unwrap();
+        for path in ["a/b/chosen", "a/b/other", "c/d/inside", "other"] {
+            fs::create_dir_all(dir.path().join(path).parent().unwrap()).unwrap();
+            fs::write(dir.path().join(path), path).unwrap();
+        }
+        let mut only = BTreeSet::from(["a/b/chosen", "c"].map(|path| dir.path().join(path)));
+        let all = all_of(&mut ZipArchive::of_some(dir.path(), &only).unwrap()).unwrap();
+        let mut files = read_as_stream(&all);
+        files.retain(|content| !content.is_empty());
+        assert_eq!(files, [b"a/b/chosen", b"c/d/inside"]);
+        only.insert(dir.path().join("gone"));
+        let error = ZipArchive::of_some(dir.path(), &only).unwrap_err().to_string();
+        assert!(error.ends_with("gone is missing"), "{error}");
     }
 
     #[test]

@@ -75,6 +75,30 @@ impl FolderStore {
         Ok((merge(query, local(&root, query)?, pages, is_hidden), Filter::clone(filter)))
     }
 
+    /// The page of what the ignore rules leave out on this disk. No index has it.
+    pub fn ignored_listing(
+        &self,
+        id: &FolderId,
+        query: &ListQuery,
+    ) -> io::Result<(Listing, Filter)> {
+        let site = self.site_or_error(id)?;
+        let root = open_root(&site)?;
+        let filter = &root.conditions.filter;
+        let mut lister = Lister::new(query);
+        let walk = Walk::new(&root, usize::MAX).with(Tolerance::All);
+        walk.run(&query.path, &mut |path, meta| {
+            if let Some((shape, bytes)) = unindexed(meta)
+                && !path.is_empty()
+                && filter.rules_out(path, shape == Shape::Directory)
+            {
+                lister.add(path, shape, bytes, meta.modified_ns());
+            }
+            Ok(())
+        })?;
+        let page = ListingPage { exists: true, ..lister.finish() };
+        Ok((merge(query, page, Vec::new(), |_| false), Filter::clone(filter)))
+    }
+
     /// A part of a content that is in the folder or in its history, not checked yet.
     pub fn read_content(
         &self,
@@ -142,6 +166,16 @@ fn has_log(place: &Place, path: &str, meta: &Meta) -> io::Result<bool> {
     Ok(Database { dir: &place.dir, name: &real(split(path).1) }.overlay(meta)?.is_some())
 }
 
+/// The shape and size of what is on the disk; none for sockets and devices.
+fn unindexed(meta: &Meta) -> Option<(Shape, u64)> {
+    match meta.kind {
+        FileType::Directory => Some((Shape::Directory, 0)),
+        FileType::Link => Some((Shape::Link, 0)),
+        FileType::File => Some((Shape::File(None), meta.bytes)),
+        FileType::Special => None,
+    }
+}
+
 /// The items of a directory are as they are on the disk, and so is all that is excluded. The index
 /// supplies the rest.
 fn add_local(root: &Root, query: &ListQuery, lister: &mut Lister) -> io::Result<()> {
@@ -160,14 +194,10 @@ fn add_local(root: &Root, query: &ListQuery, lister: &mut Lister) -> io::Result<
         }
     })?;
     let mut add = |path: &str, meta: &Meta| {
-        let (shape, bytes) = match meta.kind {
-            FileType::Directory => (Shape::Directory, 0),
-            FileType::Link => (Shape::Link, 0),
-            FileType::Special => return Ok(()),
-            FileType::File => match contents.get(&(fnv1a(path.bytes()), stamp(meta))) {
-                Some(content) => (Shape::File(Some(content.hash)), content.bytes),
-                None => (Shape::File(None), meta.bytes),
-            },
+        let Some(found) = unindexed(meta) else { return Ok(()) };
+        let (shape, bytes) = match contents.get(&(fnv1a(path.bytes()), stamp(meta))) {
+            Some(content) if meta.is_file() => (Shape::File(Some(content.hash)), content.bytes),
+            _ => found,
         };
         lister.add(path, shape, bytes, meta.modified_ns());
         Ok(())

@@ -284,4 +284,7 @@ pub struct Why {
     pub state: NodeState,
     /// The observations about the node, oldest first.
     pub evidence: Vec<Evidence>,
+    /// Why it cannot be reached; absent if it can.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<super::obstacle::Obstacle>,
 }

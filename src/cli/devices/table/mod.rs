@@ -172,7 +172,13 @@ pub fn graph(graph: &Graph, now_ms: u64, style: TerminalStyle) -> String {
 
 pub fn why(why: &Why, now_ms: u64, style: TerminalStyle) -> String {
     let state = style.word(vocabulary::presence(why.state), variant_name(why.state));
-    let head = format!("{} ({}) is {state}\n", label(&why.label), why.id.0.short());
+    let mut head = format!("{} ({}) is {state}\n", label(&why.label), why.id.0.short());
+    if let Some(obstacle) = &why.obstacle {
+        head += &format!("why: {}\n", sentence(&obstacle.why));
+        if !obstacle.remedy.is_empty() {
+            head += &format!("try: {}\n", sentence(&obstacle.remedy));
+        }
+    }
     if why.evidence.is_empty() {
         return format!("{head}no events recorded for it yet\n");
     }

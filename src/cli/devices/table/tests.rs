@@ -176,6 +176,7 @@ fn why_shows_its_evidence() {
         label: "dave".into(),
         state: NodeState::Failed,
         evidence: vec![Evidence { at_ms: NOW_MS - 5000, text }],
+        obstacle: None,
     };
     insta::assert_snapshot!(why(&dave, NOW_MS, TerminalStyle::default()), @r#"
     dave (44444444) is failed
@@ -218,6 +219,7 @@ fn hostile_labels_never_reach_the_terminal() {
         label: evil.into(),
         state: NodeState::Failed,
         evidence: vec![Evidence { at_ms: 1, text: evil.into() }],
+        obstacle: None,
     };
     about.label = evil.into();
     for text in [

@@ -1,7 +1,7 @@
-//! Formats the files of a folder, and what was freed of them.
+//! Formats the files of a folder.
 
 use jiff::tz::TimeZone;
-use kith_api::folders::{FolderListing, Freed, Here, ListedEntry, SyncRule, UnaskedMember};
+use kith_api::folders::{FolderListing, Here, ListedEntry, SyncRule, UnaskedMember};
 use kith_api::times::local_time;
 use kith_store::local_files::page::LocalItemKind;
 use kith_text::{first_few, quantity, size};
@@ -9,8 +9,6 @@ use kith_text::{first_few, quantity, size};
 use crate::cli::base::layout::{Cell, Column, Table};
 use crate::cli::base::terminal_style::TerminalStyle;
 use crate::cli::base::words::{folder_path, sentence};
-
-const KEPT_SHOWN: usize = 10;
 
 const LISTING: [Column; 5] = [
     Column::new("NAME").cut_front(16),
@@ -73,7 +71,10 @@ impl ListingTable {
         if all.next.is_some() {
             text += "there are more entries; choose a smaller directory, or use --find\n";
         }
-        text + &unasked(&all.unasked, "files may be missing")
+        for UnaskedMember { member, why } in &all.unasked {
+            text += &(sentence(&format!("{} {why}, so files may be missing", member.label)) + "\n");
+        }
+        text
     }
 }
 
@@ -86,33 +87,4 @@ fn place(entry: &ListedEntry) -> String {
         }
         Here::None => holders,
     }
-}
-
-fn unasked(members: &[UnaskedMember], result: &str) -> String {
-    let line = |one: &UnaskedMember| format!("{} {}, so {result}", one.member.label, one.why);
-    members.iter().map(|one| sentence(&line(one)) + "\n").collect()
-}
-
-/// `kith folder exclude --free`
-pub fn freed(freed: &Freed) -> String {
-    let holders = Vec::from_iter(freed.holders.iter().map(|one| one.label.clone()));
-    let mut lines = vec![match freed.files {
-        0 => "freed nothing".to_owned(),
-        files => {
-            let (bytes, files) = (size(freed.bytes), quantity(files, "file"));
-            format!("freed {bytes} in {files}, confirmed by {}", first_few(&holders))
-        }
-    }];
-    lines.extend(freed.single.iter().map(|one| {
-        let files = quantity(one.files, "file");
-        format!("warning: only one confirmed copy remains of {files}, on {}", one.member.label)
-    }));
-    let kept = freed.kept.iter().take(KEPT_SHOWN);
-    lines.extend(kept.map(|file| format!("kept {}: {}", file.path, file.why)));
-    if freed.kept_files > KEPT_SHOWN as u64 {
-        let files = quantity(freed.kept_files, "file");
-        lines.push(format!("kept {} in {files} altogether", size(freed.kept_bytes)));
-    }
-    let text = String::from_iter(lines.iter().map(|line| sentence(line) + "\n"));
-    text + &unasked(&freed.unasked, "its copies do not count")
 }

@@ -21,7 +21,7 @@ use kith_text::{COMMAND_COLUMNS_MAX, escape, size, tame};
 pub use self::backups::{backups, backups_json};
 pub use self::conflicts::{conflict, conflicts, resolved};
 pub use self::history::{attribute_lacks, folder_log, found, restored, versions};
-pub use self::listing::{ListingTable, freed};
+pub use self::listing::ListingTable;
 use self::replicas::replica_lines;
 pub use self::replicas::{hosted_policy, hosted_replicas, inherited, replica_results};
 pub use self::sharing::folder_members;

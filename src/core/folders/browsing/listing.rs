@@ -309,6 +309,11 @@ impl Lister {
         (self.beyond.is_none() || self.rest().next().is_some()).then_some(self)
     }
 
+    /// All items instead of a page, whether more are beyond the capacity, and the total.
+    pub fn into_whole(self) -> (Vec<Item>, bool, Extent) {
+        (self.rest().collect(), self.beyond.is_some(), self.page.total)
+    }
+
     pub fn finish(&self) -> ListingPage {
         let (mut rest, mut bytes) = (self.rest().peekable(), 0);
         let mut fits = |item: &Item| {

@@ -56,6 +56,10 @@ impl Folder {
                 self.await_members(Urgency::Job, turn);
                 self.restores.begin_search(job, path, search, turn.now);
             }
+            Command::Past(path, query) => {
+                self.await_members(Urgency::Job, turn);
+                self.restores.begin_past(job, path, query, turn.now);
+            }
             Command::Restore(path, options) => self.begin_job(job, path, Some(options), turn),
             Command::Rescan { .. } | Command::CatchUp | Command::Confirm | Command::Revert => {
                 self.replicas.hurry();

@@ -89,7 +89,7 @@ pub struct Catalog {
     /// time asks for that. The values are empty.
     pub arrived_later: PackedMap,
     /// The current files that this device does not keep. Only a listing has them.
-    elsewhere: BTreeMap<FolderPath, FileVersion>,
+    pub(super) elsewhere: BTreeMap<FolderPath, FileVersion>,
     /// For a restore by time, unless the time means this disk.
     pub snapshot: Option<Snapshot>,
     /// The states of the path that was asked for.
@@ -241,6 +241,11 @@ impl Catalog {
             candidates.sort_by_key(|candidate| candidate.record.until_ms);
             !candidates.is_empty()
         });
+    }
+
+    /// All earlier versions of a path, oldest first.
+    pub(super) fn candidates(&self, path: &str) -> &[RestoreCandidate] {
+        self.paths.get(path).map_or(&[], Vec::as_slice)
     }
 
     /// The earlier versions of a path that can be restored, newest first, with their numbers.

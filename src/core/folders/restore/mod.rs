@@ -2,12 +2,14 @@
 
 mod ancestry;
 pub(super) mod catalog;
+mod past;
 pub(super) mod plan;
 mod request;
 pub(super) mod snapshot;
 pub(super) mod undo;
 
 pub use self::ancestry::Timelines;
+pub use self::past::{Past, PastQuery};
 pub use self::request::{
     FileVersion, FolderRefusal, RestoreOptions, RestoreReport, Select, Versions,
 };

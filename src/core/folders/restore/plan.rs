@@ -74,7 +74,7 @@ impl RestoreReport {
 }
 
 /// What a path should be restored to.
-enum Choice<'a> {
+pub(super) enum Choice<'a> {
     /// There is nothing to bring back.
     Nothing,
     /// What is there now.
@@ -110,20 +110,14 @@ pub fn plan(
         let path = &path;
         let row = index.get(path);
         let row = row.as_ref();
-        let candidates = catalog.paths.get(path).map_or(&[][..], Vec::as_slice);
         let choice = match options.select {
             Select::At(at_ms) => {
-                let is_later = catalog.arrived_later.get(path).is_some();
-                elsewhere(catalog, path, candidates, row, at_ms >= tracked_since_ms)
-                    // The folder itself gets that version by syncing.
-                    .filter(|choice| options.to.is_some() || !matches!(choice, Choice::Absent))
-                    .unwrap_or_else(|| at(candidates, row, is_later, at_ms, tracked_since_ms))
+                choose_at(catalog, path, row, (at_ms, tracked_since_ms), options.to.is_some())
             }
             // This is planned by `Undo`.
             Select::BeforeRemoval => Choice::Nothing,
             Select::Previous if is_file => previous(catalog, path, row),
-            Select::Previous if is_resolved(path, index) => Choice::Nothing,
-            Select::Previous => deleted(candidates, row),
+            Select::Previous => choose_deleted(catalog, index, path, row),
             Select::Id(id) if row.is_some_and(|row| row.seen().id() == id) => Choice::Current,
             Select::Id(id) => {
                 let mut versions = catalog.numbered(path, row).filter(|_| is_file);
@@ -168,13 +162,49 @@ pub fn plan(
         }
     }
     if plan.items.is_empty() && plan.absent.is_empty() && report.unchanged + report.failed == 0 {
+        let mut last = catalog.paths.values().filter_map(|candidates| candidates.last());
         return Err(if matches!(options.select, Select::At(_)) {
             FolderRefusal::NothingAtThatTime
+        } else if !is_file
+            && !scope.is_empty()
+            && !index.has_below(scope)
+            && last.any(|one| one.record.fate == Fate::Moved)
+        {
+            FolderRefusal::OnlyMoved
         } else {
             FolderRefusal::NoVersion
         });
     }
     Ok((plan, report))
+}
+
+/// What a path was at a time. `is_copy`: whether the result is wanted outside the folder.
+pub(super) fn choose_at<'a>(
+    catalog: &'a Catalog,
+    path: &str,
+    row: Option<&Row>,
+    (at_ms, tracked_since_ms): (u64, u64),
+    is_copy: bool,
+) -> Choice<'a> {
+    let candidates = catalog.candidates(path);
+    let is_later = catalog.arrived_later.get(path).is_some();
+    elsewhere(catalog, path, candidates, row, at_ms >= tracked_since_ms)
+        // The folder itself gets that version by syncing.
+        .filter(|choice| is_copy || !matches!(choice, Choice::Absent))
+        .unwrap_or_else(|| at(candidates, row, is_later, at_ms, tracked_since_ms))
+}
+
+/// What a path gets back when the deleted files of a directory above it are restored.
+pub(super) fn choose_deleted<'a>(
+    catalog: &'a Catalog,
+    index: &Index,
+    path: &str,
+    row: Option<&Row>,
+) -> Choice<'a> {
+    match is_resolved(path, index) {
+        true => Choice::Nothing,
+        false => deleted(catalog.candidates(path), row),
+    }
 }
 
 /// Whether a path names a file. If it has been both a file and a directory, its latest use decides.
@@ -198,7 +228,7 @@ fn is_file(catalog: &Catalog, index: &Index, path: &str) -> bool {
 }
 
 /// All paths that exist or have a history, in order.
-fn paths_below<'a>(
+pub(super) fn paths_below<'a>(
     catalog: &'a Catalog,
     index: &'a Index,
     scope: &'a str,

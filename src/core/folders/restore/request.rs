@@ -122,6 +122,11 @@ pub enum FolderRefusal {
         "no earlier version was found, but some members could not be asked; try again when they are connected"
     )]
     NoVersionInReach,
+    /// The files of a directory have gone elsewhere.
+    #[error(
+        "its files were moved or renamed, not deleted; to get them back here, restore it as it was at an earlier time"
+    )]
+    OnlyMoved,
     /// The file has fewer versions.
     #[error("version {0} does not exist")]
     NoSuchNumber(u32),

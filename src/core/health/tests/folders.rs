@@ -5,7 +5,7 @@ use kith_folders::replica::disk::Disk;
 use kith_folders::replica::protocol::Denial;
 use kith_folders::replica::status::{ReplicaStatus, ReplicaTrouble};
 use kith_folders::safety::Backup;
-use kith_folders::status::MemberStatus;
+use kith_folders::status::{MassChange, MemberStatus};
 use kith_mesh::access::ReplicaKeys;
 
 use super::*;
@@ -114,6 +114,24 @@ fn a_database_that_cannot_be_copied_is_a_problem_and_an_open_offer_is_a_note() {
     assert_eq!(world.shown(), ["uncopyable", "(open-offer)"]);
     assert_eq!(world.laptop.told, ["+uncopyable"]);
     assert!(!format!("{:?}", world.list()).contains("otter"));
+}
+
+#[test]
+fn a_mass_change_elsewhere_is_a_problem_where_the_files_are_on_demand() {
+    for (is_partial, expected) in [(false, "(mass-change)"), (true, "mass-change")] {
+        let mut world = World::new();
+        world.laptop.folder.is_partial = is_partial;
+        world.nas.folder.problems = vec![FolderProblem::MassChange(MassChange {
+            before_ms: 1,
+            until_ms: 2,
+            deleted: 230,
+            rewritten: 0,
+            by: "nas".into(),
+            dismissed: false,
+        })];
+        world.run(10);
+        assert_eq!(world.shown(), [expected]);
+    }
 }
 
 #[test]

@@ -77,7 +77,12 @@ impl Device {
             is_on: true,
             keys: keys(),
             alarms: Vec::new(),
-            folder: FolderFacts { row, problems: Vec::new(), open_offers: Vec::new() },
+            folder: FolderFacts {
+                row,
+                problems: Vec::new(),
+                open_offers: Vec::new(),
+                is_partial: false,
+            },
             ledger: Ledger::default(),
             publisher: Publisher::default(),
             tags: Text::default(),

@@ -65,6 +65,8 @@ pub struct PeerRow {
     /// The peer is pinned by hand.
     pub pinned: bool,
     pub banned: bool,
+    /// The user has disconnected it.
+    pub held: bool,
     /// What prevents a link, if anything.
     pub problem: Option<String>,
     /// The nodes that carry the link, if it is not direct.
@@ -89,6 +91,7 @@ impl PeerRow {
             since_ms: start_ms,
             pinned: false,
             banned: false,
+            held: false,
             problem: None,
             carriers: Vec::new(),
             indirect: None,
@@ -185,6 +188,7 @@ impl Peers {
             since_ms: self.known.calendar.unix_ms(carried.map_or(peer.since, |link| link.since)),
             pinned: self.book.trusted.contains(&id),
             banned: self.book.banned.contains_key(&id),
+            held: peer.held,
             problem: refused
                 .or(dial)
                 .or_else(|| peer.held.then(|| "disconnected by the user".into())),

@@ -27,7 +27,7 @@ use crate::restore::catalog::{Catalog, Source};
 use crate::restore::plan::{RestorePlan, plan};
 use crate::restore::snapshot::Snapshot;
 use crate::restore::undo::Undo;
-use crate::restore::{FolderRefusal, RestoreOptions, RestoreReport, Select};
+use crate::restore::{FolderRefusal, Past, PastQuery, RestoreOptions, RestoreReport, Select};
 use crate::retention::KEPT_MS;
 use crate::status::PATHS_SHOWN;
 use crate::{FolderId, Holder};
@@ -46,6 +46,8 @@ pub(super) struct Job {
     pub options: Option<RestoreOptions>,
     /// Limits a listing to the paths that it finds.
     pub search: Option<Search>,
+    /// Makes a listing that of a directory's past.
+    pub past: Option<PastQuery>,
     pub step: Step,
     pub unasked: BTreeSet<Holder>,
     /// The first paths that may need the restore, and that this device does not keep.
@@ -87,6 +89,14 @@ pub(super) struct Query {
 }
 
 impl Job {
+    /// The time whose state is wanted.
+    fn at_ms(&self) -> Option<u64> {
+        match self.options {
+            Some(RestoreOptions { select: Select::At(at_ms), .. }) => Some(at_ms),
+            _ => self.past.as_ref()?.at_ms,
+        }
+    }
+
     /// Returns the answer if the job has ended.
     pub fn advance(
         &mut self,
@@ -95,6 +105,7 @@ impl Job {
         turn: &mut Turn,
     ) -> Option<Result<Answer, FolderRefusal>> {
         let folder = &around.folder;
+        let at_ms = self.at_ms();
         match &mut self.step {
             Step::Waiting { until } => {
                 if let Some(RestoreOptions { select: Select::BeforeRemoval, .. }) = self.options
@@ -124,15 +135,13 @@ impl Job {
                     PathState::Excluded | PathState::OnDemand | PathState::Kept => {}
                 }
                 // This node's own history comes first, because the members' versions are matched with it.
-                let cursor = match self.options {
-                    Some(RestoreOptions { select: Select::At(_), .. }) => {
-                        Cursor::Current(Text::default())
-                    }
-                    _ => Cursor::Past(Text::default(), 0),
+                let cursor = match at_ms {
+                    Some(_) => Cursor::Current(Text::default()),
+                    None => Cursor::Past(Text::default(), 0),
                 };
                 let queries = BTreeMap::from([ask(folder.id, &self.path, None, cursor, turn)]);
                 let mut catalog = Catalog::default();
-                if let Some(RestoreOptions { select: Select::At(at_ms), .. }) = self.options {
+                if let Some(at_ms) = at_ms {
                     catalog.at_ms = at_ms;
                     // The time of an alert is when the change has reached this disk.
                     catalog.snapshot = (!around.alerts.began_after(at_ms))
@@ -306,6 +315,15 @@ impl Job {
             let found = catalog.found(&self.path, search, folder.index, unasked);
             return Ok(Some(Answer::Versions(found)));
         }
+        let expired_ms = turn.unix_ms.saturating_sub(KEPT_MS);
+        let tracked_since_ms = folder.state.tracked_since_ms.max(expired_ms);
+        let is_expired = catalog.snapshot.as_ref().is_some_and(|snapshot| {
+            snapshot.at_ms < expired_ms && !snapshot.is_complete_for(&self.path)
+        });
+        if let Some(query) = &self.past {
+            let past = Past::of(&catalog, folder.index, &self.path, query, tracked_since_ms);
+            return Ok(Some(Answer::Past(Past { unasked, is_expired, ..past })));
+        }
         let Some(options) = &self.options else {
             let all = catalog.versions(&self.path, folder.index, unasked);
             let is_unknown = all.versions.is_empty() && !self.unkept.is_empty();
@@ -315,20 +333,13 @@ impl Job {
                 Ok(Some(Answer::Versions(all)))
             };
         };
-        let expired_ms = turn.unix_ms.saturating_sub(KEPT_MS);
         let planned = if options.select == Select::BeforeRemoval {
             plan_undo(folder, &catalog, &self.path, options, unasked.is_empty(), turn).map(|undo| {
                 work.adopted = undo.unchanged;
                 (undo.plan, undo.report)
             })
         } else {
-            plan(
-                &catalog,
-                folder.index,
-                &self.path,
-                options,
-                folder.state.tracked_since_ms.max(expired_ms),
-            )
+            plan(&catalog, folder.index, &self.path, options, tracked_since_ms)
         };
         let (mut plan, mut report) = planned.map_err(|refusal| match refusal {
             FolderRefusal::NoVersion | FolderRefusal::NothingAtThatTime
@@ -344,9 +355,7 @@ impl Job {
         let undated = catalog.snapshot.iter().flat_map(Snapshot::undated).collect();
         let mut report =
             RestoreReport { unasked, undated, undo_ms: turn.unix_ms.saturating_sub(1), ..report };
-        if catalog.snapshot.is_some_and(|snapshot| {
-            snapshot.at_ms < expired_ms && !snapshot.is_complete_for(&self.path)
-        }) {
+        if is_expired {
             let why = "no history within reach is complete for that time, so files may be missing";
             report.failed(if self.path.is_empty() { "." } else { &self.path }, why);
         }

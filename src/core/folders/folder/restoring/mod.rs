@@ -24,7 +24,7 @@ use crate::event::Answer;
 use crate::history::{Cursor, ListedRecord};
 use crate::index::FolderPath;
 use crate::replica::job::ReplicaHistory;
-use crate::restore::{FolderRefusal, RestoreOptions, RestoreReport, Select};
+use crate::restore::{FolderRefusal, PastQuery, RestoreOptions, RestoreReport, Select};
 
 /// How long a job waits for local changes to be scanned and for members to connect.
 const START_AWAITED: Duration = Duration::from_secs(5);
@@ -126,6 +126,7 @@ impl Restores {
                 path,
                 options,
                 search: None,
+                past: None,
                 step,
                 unasked: BTreeSet::new(),
                 unkept: BTreeSet::new(),
@@ -138,6 +139,12 @@ impl Restores {
     pub fn begin_search(&mut self, number: u64, path: FolderPath, search: Search, now: Time) {
         self.begin(number, path, None, now);
         self.0.entry(number).and_modify(|job| job.search = Some(search));
+    }
+
+    /// Adds a job that lists the past of a directory.
+    pub fn begin_past(&mut self, number: u64, path: FolderPath, query: PastQuery, now: Time) {
+        self.begin(number, path, None, now);
+        self.0.entry(number).and_modify(|job| job.past = Some(query));
     }
 
     /// Discards the histories that were gathered so far, because a member that sent one may not be trusted any more.
