@@ -9,7 +9,6 @@ use actix_web::web;
 use kith_actors::messages::{
     AddOffer, CloseForward, ForwardRow, ForwardsWanted, OfferRow, OpenForward, OpenPort, StopOffer,
 };
-use kith_mesh::NodeId;
 use kith_mesh::view::View;
 use kith_streams::forward_spec::ForwardSpec;
 use kith_streams::forwarder::NOT_OFFERED;
@@ -90,18 +89,17 @@ async fn check_forward(
         return Err(Failure::usage("port 0 cannot be offered", "name a port from 1 to 65535"));
     }
     let to = named(&context, &body.to).await?;
-    answer(ForwardChecked {
-        refusal: probe(&context, to, port).await?.filter(|why| why.contains(NOT_OFFERED)),
-    })
+    let refusal = try_port(&context, OpenPort { to, port, probe: !body.connect }).await?;
+    let refusal = refusal.filter(|why| body.connect || why.contains(NOT_OFFERED));
+    answer(ForwardChecked { refusal })
 }
 
-/// How a device ends a probe, which never reaches the service. None if it is offline or slow.
-async fn probe(context: &ApiContext, to: NodeId, port: u16) -> Result<Option<String>, Failure> {
-    if !context.view().alive().any(|node| node.id == to) {
+/// Why a device refuses a stream. None if it accepts it, or if it is offline or slow.
+async fn try_port(context: &ApiContext, request: OpenPort) -> Result<Option<String>, Failure> {
+    if !context.view().alive().any(|node| node.id == request.to) {
         return Ok(None);
     }
-    let probe = OpenPort { to, port, probe: true };
-    Ok(match context.ask(probe).await? {
+    Ok(match context.ask(request).await? {
         Ok((_sender, mut receiver)) => {
             let answered = tokio::time::timeout(PROBE_WITHIN, receiver.established()).await;
             answered.ok().and_then(Result::err)
@@ -116,7 +114,7 @@ async fn offered_ports(
 ) -> Answer<OfferedPorts> {
     let by = other(&context, &query.by, "ask").await?;
     let name = context.view().name(&by);
-    let refusal = probe(&context, by, UNUSED_PORT).await?;
+    let refusal = try_port(&context, OpenPort { to: by, port: UNUSED_PORT, probe: true }).await?;
     let listed = refusal.as_deref().and_then(port_list::parse);
     let why = match (&listed, refusal) {
         (Some((_, has_more)), _) => has_more.then(|| format!("{name} offers further ports")),
@@ -157,7 +155,7 @@ async fn stop_forward(
 }
 
 async fn offer(context: web::Data<ApiContext>, body: web::Json<AskOffer>) -> Answer<Offered> {
-    let AskOffer { service, to } = body.into_inner();
+    let AskOffer { service, to, add } = body.into_inner();
     if to.len() > OFFERED_TO_MAX {
         let why = format!("an offer names at most {OFFERED_TO_MAX} devices");
         return Err(Failure::usage(why, "offer the port to all members"));
@@ -169,6 +167,7 @@ async fn offer(context: web::Data<ApiContext>, body: web::Json<AskOffer>) -> Ans
     let offer = PortOffer::to_nodes(&service, peers).map_err(|error| {
         Failure::usage(error.to_string(), "write 22, printer.lan:631 or 8080=router.lan:80")
     })?;
+    let offer = if add { with_earlier_nodes(&context, offer).await? } else { offer };
     let saved = context.ask(AddOffer(offer.clone())).await?;
     let saved = saved.map_err(|refused| Failure::refused("cannot offer the port", refused))?;
     let view = context.view();
@@ -178,6 +177,18 @@ async fn offer(context: web::Data<ApiContext>, body: web::Json<AskOffer>) -> Ans
         to: offer.names(|id| view.name(id)),
         node: view.name(&context.facts.id),
         saved,
+    })
+}
+
+async fn with_earlier_nodes(context: &ApiContext, offer: PortOffer) -> Result<PortOffer, Failure> {
+    let mut rows = context.ask(ForwardsWanted).await?.offers.into_iter();
+    let Some(OfferRow { offer: earlier, .. }) = rows.find(|row| row.offer.port() == offer.port())
+    else {
+        return Ok(offer);
+    };
+    offer.joined(&earlier).ok_or_else(|| {
+        let why = format!("port {} leads to {} already", offer.port(), earlier.service());
+        Failure::usage(why, "stop that offer first, or write 8080=router.lan:80 for another number")
     })
 }
 

@@ -31,6 +31,9 @@ pub struct AskForwardCheck {
     /// The port of the other node.
     #[cfg_attr(test, schema(minimum = 1))]
     pub port: u16,
+    /// Whether to connect to the service behind the port, and to report any failure.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub connect: bool,
 }
 
 /// Answer to `POST forward/check`.
@@ -89,6 +92,9 @@ pub struct AskOffer {
     /// The nodes that may connect, each by id, prefix of an id, or label. If empty, every member may connect.
     #[serde(default)]
     pub to: Vec<String>,
+    /// Whether the nodes of an earlier offer of the port keep it. Otherwise that offer is replaced.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub add: bool,
 }
 
 /// Answer to `POST offer`.

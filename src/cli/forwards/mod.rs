@@ -108,7 +108,7 @@ fn misread(args: &ForwardArgs, why: String) -> CliError {
 
 /// The forward stays open whatever the answer, because the port may be offered later.
 fn warn_unless_offered(client: &Client, who: &str, port: u16) -> Result<(), CliError> {
-    let ask = AskForwardCheck { to: who.to_owned(), port };
+    let ask = AskForwardCheck { to: who.to_owned(), port, connect: false };
     let is_online = client.call(&op::why(who))?.state == NodeState::Alive;
     let who = escape(who);
     let warning = match client.call(&op::check_forward(&ask)) {
@@ -140,7 +140,7 @@ pub fn offer(flags: &Flags, args: &OfferArgs, style: TerminalStyle) -> Result<()
         return print(&format!("port {} is no longer offered\n", stopped.port));
     }
     let before = client.call(&op::forwards())?;
-    let ask = AskOffer { service: service.clone(), to: args.to.clone() };
+    let ask = AskOffer { service: service.clone(), to: args.to.clone(), add: false };
     let Offered { port, service, to, node, saved } = client.call(&op::offer(&ask))?;
     let changed = |old: &&OfferedPort| old.port == port && (old.service != service || old.to != to);
     if let Some(old) = before.offers.iter().find(changed) {

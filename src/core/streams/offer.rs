@@ -95,6 +95,17 @@ impl PortOffer {
         names.collect()
     }
 
+    /// The offer to its own nodes and to those of an earlier one. None if they lead to different
+    /// services, because the earlier nodes were never offered this one.
+    pub fn joined(&self, earlier: &PortOffer) -> Option<PortOffer> {
+        let mut to = earlier.to.clone();
+        to.extend(self.to.iter().filter(|who| !earlier.to.contains(who)).cloned());
+        if self.is_for_all() || earlier.is_for_all() {
+            to.clear();
+        }
+        (self.service == earlier.service).then(|| PortOffer { to, ..self.clone() })
+    }
+
     /// Whether it names no node.
     pub fn is_for_all(&self) -> bool {
         self.to.is_empty()
@@ -214,6 +225,16 @@ impl fmt::Display for PortOffer {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_joined_offer_keeps_its_nodes_and_never_gives_them_another_service() {
+        let [one, two] = [NodeId([7; 32]), NodeId([8; 32])];
+        let offer = |service, to: &[NodeId]| PortOffer::to_nodes(service, to.to_vec()).unwrap();
+        let earlier = offer("80", &[one]);
+        assert_eq!(offer("80", &[two, one]).joined(&earlier), Some(offer("80", &[one, two])));
+        assert_eq!(earlier.joined(&offer("80", &[])), Some(offer("80", &[])));
+        assert_eq!(offer("router.lan:80", &[two]).joined(&earlier), None);
+    }
 
     #[test]
     fn an_offer_names_a_port_and_perhaps_who_may_reach_it() {
