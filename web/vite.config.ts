@@ -6,6 +6,11 @@ const transitions = new URL("src/network/transitions.ts", import.meta.url).pathn
 export default defineConfig({
   base: "/",
   resolve: { alias: { "d3-transition": transitions, "d3-interpolate": transitions } },
+  // Children as arguments take less space than children as a property.
+  oxc: {
+    jsx: { runtime: "classic", pragma: "_h", pragmaFrag: "_Fragment" },
+    jsxInject: 'import { h as _h, Fragment as _Fragment } from "preact"',
+  },
   build: {
     target: "es2022",
     assetsInlineLimit: 0,

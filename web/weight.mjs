@@ -6,7 +6,7 @@ import { gzipSync } from "node:zlib";
 
 const dist = new URL("dist", import.meta.url).pathname;
 const kib = (bytes) => `${(bytes / 1024).toFixed(1).padStart(7)} KiB`;
-const MOST = 286 * 1024;
+const MOST = 320 * 1024;
 const total = { raw: 0, gzip: 0 };
 
 for (const entry of await readdir(dist, { recursive: true, withFileTypes: true })) {

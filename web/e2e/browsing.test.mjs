@@ -204,7 +204,7 @@ test("a directory and the folder are freed and still sync, and a holder that is 
   await browse(visit, five, { dir: "2024" });
   await entry(page, "2024/june").locator(".free").click();
   await page.click("dialog [name=yes]");
-  await page.waitForSelector('dialog :text("Only one confirmed copy remains of 1 file, on bob.")');
+  await page.waitForSelector('dialog :text-matches("only one confirmed copy remains of 1 file.* bob")');
   await inspect(visit, "freed");
   await page.keyboard.press("Escape");
   await page.waitForSelector('[data-entry="2024/june"][data-here=none]');

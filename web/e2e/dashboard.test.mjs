@@ -99,7 +99,8 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     await contains(join(mine, "a&b #1/plan.txt"), "first\n");
     await page.click("dialog .dismiss");
     await page.click("[name=deleted]");
-    await entry("old.txt").locator(".versions").click();
+    await entry("old.txt").locator(".restore").click();
+    await page.waitForSelector('dialog :text("Would restore 1 file")');
     await page.click("dialog .restore");
     await page.waitForSelector('dialog :text("Restored 1 file")');
     await contains(join(theirs, "a&b #1/old.txt"), "keep me\n");
@@ -148,7 +149,7 @@ for (const [screen, options] of Object.entries(SCREENS)) {
   }));
 }
 
-test("a large directory is paged and searched with a bounded number of elements", { timeout: 800_000 }, world.page({}, async (visit, t, five) => {
+test("a large directory is scrolled and searched with a bounded number of elements", { timeout: 800_000 }, world.page({}, async (visit, t, five) => {
   const { page } = visit;
   const root = join(five.home, "large");
   const nameOf = (number) => `IMG_${String(number).padStart(6, "0")}.jpg`;
@@ -168,9 +169,10 @@ test("a large directory is paged and searched with a bounded number of elements"
   };
   const first = (number) => `[data-entry="${nameOf(number)}"]:first-child`;
   await measure("dashboard", () => page.reload(), `[data-summary="${root}"]`);
-  await measure("first page", () => page.click(`[data-summary="${root}"] a`), first(0));
+  await measure("first rows", () => page.click(`[data-summary="${root}"] a`), first(0));
   assert.equal(await page.textContent("#browser .total"), `${total} files · 0 B`);
-  await measure("next page", () => page.click("[name=next]"), first(100));
+  await measure("the rest", () => undefined, "[name=select-all]:enabled");
+  await measure("the end", () => page.evaluate(() => document.querySelector(".panel").scrollTo(0, 1e8)), `[data-entry="${nameOf(FILES - 1)}"]`);
   await measure("search", () => page.fill("[name=folder-search]", nameOf(FILES - 1)), first(FILES - 1));
   await measure("versions", () => page.click("[data-entry] .versions"), "dialog .history li");
 }));

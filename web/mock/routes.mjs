@@ -68,7 +68,9 @@ export async function answer(world, method, path, asked, query) {
     if (path === "folders/log") return [200, { changes: world.folders.length ? CHANGES.filter(({ folder }) => (query.get("folder") ?? folder).endsWith(folder)) : [] }];
     if (path === "folders/disks") return [200, { disks: [{ path: "/media/alice/usb/kith", free_bytes: 500 * 2 ** 30 }] }];
     if (path === "folders/listing") return files(query);
-    if (head === "folders") return [200, { folders: world.folders, offers: world.membership.offers }];
+    if (path === "folders/past") return [200, { entries: [], files: 0, bytes: 0, doubts: [] }];
+    if (path === "remote-ui/grants") return [200, { grants: [] }];
+    if (head === "folders") return [200, { folders: world.folders, offers: world.membership.offers, replicas: [] }];
     if (head === "browse") return browse(query.get("path") ?? "/home/alice");
     if (head === "restart") return [200, { settings: SETTINGS.filter((row) => row.restart && row.chosen).map(({ key, title }) => ({ key, title })), unavailable: "it is a mock" }];
     if (head === "settings") return [200, { settings: SETTINGS }];
@@ -161,6 +163,7 @@ export async function answer(world, method, path, asked, query) {
       world.tell("transfer", row);
       return [200, { transfer: row.transfer }];
     }
+    if (path === "forward/check") return [200, { refusal: null }];
     if (path === "forward/stop") {
       world.forwards = world.forwards.filter((row) => row.local !== asked.local);
       return [200, { local: asked.local }];

@@ -1,9 +1,8 @@
 // Files that were sent in messages: their states, and receiving them.
 
-import { call } from "./operations";
-import { Polled } from "./poll";
+import { change } from "./query";
 import type { Delivery } from "./shapes";
-import { attempt } from "./toast";
+import { attempt } from "./ui/toast";
 import { nameOf, visible } from "./words";
 
 /** A file in the recipient's holding area has arrived: its download no longer needs the sender. */
@@ -22,14 +21,5 @@ export function deliveryLine(delivery: Pick<Delivery, "with" | "label" | "state"
 }
 
 /** Downloads a file of a received message into the download directory. */
-export const receive = (from: string, message: string, ticket: string): Promise<unknown> =>
-  attempt(call("deliveries/receive", { from, message, ticket }), () => "Download started");
-
-/** Polls a list for as long as it is visible and a file in it is not received, since no event reports these states. */
-export function followDeliveries<T>(path: string, filesOf: (value: T) => Delivery[], shown: () => boolean, done: () => void): Polled<T> {
-  const polled = new Polled<T>(path, shown, (value) => {
-    done();
-    if (filesOf(value).some(({ state }) => state !== "received")) queueMicrotask(() => polled.stale());
-  });
-  return polled;
-}
+export const receive = ({ with: from, message, ticket }: Pick<Delivery, "with" | "message" | "ticket">): Promise<unknown> =>
+  attempt(change("deliveries/receive", { from, message, ticket: ticket ?? "" }), () => "Download started");

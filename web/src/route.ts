@@ -28,5 +28,7 @@ export function go(view: string, query?: Query): void {
 
 /** Updates the address of a view if it is the current one, without a new history entry. */
 export function replace(view: string, query: Query): void {
-  if (routeOf(location.hash).view === view) history.replaceState(null, "", addressOf(view, query));
+  if (routeOf(location.hash).view !== view) return;
+  history.replaceState(null, "", addressOf(view, query));
+  dispatchEvent(new Event("hashchange"));
 }

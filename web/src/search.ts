@@ -1,10 +1,7 @@
-// Searches nodes by label, id, address or tag. Highlights all matches and moves to the best one.
+// Searches nodes by label, id, address or tag.
 
-import type { App } from "./app";
-import { h, setText } from "./dom";
 import type { NodeRow } from "./shapes";
-import { announce } from "./toast";
-import { count, nameOf, stateName } from "./words";
+import { nameOf, stateName } from "./words";
 
 /** What the search looks at. */
 export type Searched = Pick<NodeRow, "id" | "label" | "addrs" | "tags"> & { state: string };
@@ -45,36 +42,4 @@ export function search(nodes: Iterable<NodeRow>, words: string): NodeRow[] {
     .filter((one) => one.rank < NO_MATCH)
     .sort((a, b) => a.rank - b.rank || (a.node.label < b.node.label ? -1 : 1))
     .map((one) => one.node);
-}
-
-export function searchBox(app: App): HTMLElement {
-  const input = h("input", { type: "search", id: "search", name: "search", placeholder: "Find", "aria-label": "Find a device", autocomplete: "off", spellcheck: "false" });
-  const words = h("span", { class: "found-words", "aria-hidden": "true" });
-  let fits: NodeRow[] = [];
-  let at = 0;
-  const find = (): void => {
-    fits = search(app.store.state.nodes.values(), input.value);
-    at = 0;
-    const asked = input.value.trim() !== "";
-    app.find(input.value);
-    setText(words, asked ? String(fits.length) : "");
-    if (asked) announce(fits[0] ? `${count(fits.length, "device")}: ${nameOf(fits[0])}` : "No matching devices");
-    if (fits[0]) app.picture?.view.centre(fits[0].id);
-  };
-  input.addEventListener("input", find);
-  input.addEventListener("keydown", (event) => {
-    if (event.key === "Enter" && fits.length) {
-      const node = fits[at % fits.length];
-      at += 1;
-      if (!node) return;
-      app.picture?.view.centre(node.id);
-      app.choose(node.id);
-    } else if (event.key === "Escape") {
-      input.value = "";
-      find();
-      input.blur();
-      event.stopPropagation();
-    }
-  });
-  return h("span", { class: "search", role: "search" }, input, words);
 }

@@ -1,10 +1,9 @@
 // The state of the page: a pure function of the daemon's events. Knows neither the DOM nor the network.
 
-import type { FileRow, Gone, Link, LogLine, NodeRow, OutboxEvent, Status, Transfer } from "./shapes";
+import type { FileRow, Gone, Link, LogLine, NodeRow, Status, Transfer } from "./shapes";
 import { nameOf, stateName, visible } from "./words";
 
 export const LOG_MAX = 1000;
-const OUTBOX_MAX = 500;
 const NEWS_MAX = 20;
 
 /** An event that the user may want to know about. */
@@ -22,8 +21,6 @@ export interface State {
   readonly links: ReadonlyMap<string, Link>;
   readonly transfers: ReadonlyMap<number, Transfer>;
   readonly files: ReadonlyMap<string, FileRow>;
-  /** The last state of sent letters, by id. */
-  readonly outbox: ReadonlyMap<string, OutboxEvent>;
   readonly log: readonly LogLine[];
   readonly status: Status | null;
   readonly stream: "connecting" | "live" | "lost";
@@ -33,8 +30,6 @@ export interface State {
   readonly whole: boolean;
   /** Incremented by each event about letters. */
   readonly letterNews: number;
-  /** Incremented when letters were deleted. */
-  readonly deletions: number;
   readonly news: readonly News[];
   /** While a new stream repeats all rows: the ones that have arrived. */
   readonly told: ReadonlySet<string> | null;
@@ -51,21 +46,19 @@ export const EMPTY: State = {
   links: new Map(),
   transfers: new Map(),
   files: new Map(),
-  outbox: new Map(),
   log: [],
   status: null,
   stream: "connecting",
   trouble: "",
   whole: false,
   letterNews: 0,
-  deletions: 0,
   news: [],
   told: null,
 };
 
 export const linkKey = (from: string, to: string): string => `${from}-${to}`;
 
-type Tables = "nodes" | "links" | "transfers" | "files" | "outbox";
+type Tables = "nodes" | "links" | "transfers" | "files";
 type Writable = { -readonly [K in keyof State]: State[K] };
 
 /** The state after `events`. Unchanged tables remain the same object. */
@@ -142,19 +135,8 @@ export function reduce(before: State, events: readonly Event[]): State {
         next.letterNews += 1;
         if (isId(row.from)) say(`New message from ${nameOf(next.nodes.get(row.from), row.from)}`);
         return;
-      case "outbox": {
-        next.letterNews += 1;
-        if (typeof row.id !== "string") return;
-        const outbox = table("outbox");
-        outbox.delete(row.id);
-        outbox.set(row.id, row);
-        if (outbox.size > OUTBOX_MAX) outbox.delete(outbox.keys().next().value);
-        return;
-      }
+      case "outbox":
       case "deleted":
-        next.letterNews += 1;
-        next.deletions += 1;
-        return;
       case "missed":
         next.letterNews += 1;
         return;
@@ -259,19 +241,5 @@ export class Store {
 
   listen(listener: Listener): void {
     this.#listeners.push(listener);
-  }
-
-  /** Waits until `look` finds something in the state. */
-  until<T>(look: (state: State) => T | undefined): Promise<T> {
-    return new Promise((done) => {
-      const listener = (state: State): void => {
-        const found = look(state);
-        if (found === undefined) return;
-        this.#listeners = this.#listeners.filter((one) => one !== listener);
-        done(found);
-      };
-      this.#listeners.push(listener);
-      listener(this.state);
-    });
   }
 }

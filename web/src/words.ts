@@ -1,5 +1,7 @@
 // Formats text and numbers. All text of peers must go through `visible`.
 
+import { present } from "./clock";
+
 // Characters that are invisible or change the order of others. The same list as in the daemon
 // (src/core/base/text.rs).
 const DECEIVES =
@@ -99,7 +101,7 @@ export function clock(seconds: number): string {
 }
 
 /** The time since an event in its largest unit. */
-export function ago(ms: number, now = Date.now()): string {
+export function ago(ms: number, now = present()): string {
   const s = Math.max(0, Math.floor((now - ms) / 1000));
   if (s < 90) return `${s} s`;
   if (s < 90 * 60) return `${Math.floor(s / 60)} min`;
@@ -133,3 +135,6 @@ export function dayAndTime(ms: number, now = Date.now()): string {
 export const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
 export const count = (n: number, one: string, many = `${one}s`): string => `${n.toLocaleString("en")} ${n === 1 ? one : many}`;
+
+/** Joins the parts that are there. */
+export const dotted = (...parts: (string | false | 0 | null | undefined)[]): string => parts.filter(Boolean).join(" · ");

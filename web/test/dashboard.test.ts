@@ -1,14 +1,12 @@
 import { expect, it } from "vitest";
 import { attention, type Facts } from "../src/dashboard/attention";
 import { Choice } from "../src/folders/choice";
-import { deletedFiles } from "../src/folders/listing";
 import { pathIn, progressOf } from "../src/folders/words";
-import type { SentFile } from "../src/previews";
 import { addressOf, routeOf } from "../src/route";
-import type { Delivery, FileRow, PathVersion, Transfer } from "../src/shapes";
+import type { Delivery, FileRow, Transfer } from "../src/shapes";
 import { EMPTY } from "../src/store";
 
-const NOTHING: Facts = { state: EMPTY, folders: [], offers: [], conversations: [], preview: () => "", sent: [], outgoing: [], handled: [] };
+const NOTHING: Facts = { state: EMPTY, folders: [], offers: [], conversations: [], incoming: [], outgoing: [], handled: [] };
 const labels = (facts: Partial<Facts>): string[][] => attention({ ...NOTHING, ...facts }).map(({ remedies }) => remedies.map(({ label }) => label));
 
 it("lists a sent file that failed until it is sent again, dismissed or a month old", () => {
@@ -21,23 +19,16 @@ it("lists a sent file that failed until it is sent again, dismissed or a month o
 });
 
 it("offers a file that was sent until its download has started", () => {
-  const sent = [{ file_id: "f", bytes: 2048, message: { from: "b", label: "bob", text: "" } } as SentFile];
+  const incoming = [{ file_id: "f", bytes: 2048, with: "b", label: "bob", state: "waiting", ticket: "t", at_ms: Date.now() } as Delivery];
   const during = (phase: Transfer["phase"]): Facts["state"] => ({ ...EMPTY, transfers: new Map([[1, { file_id: "f", phase } as Transfer]]) });
-  expect(labels({ sent })).toEqual([["Download 2.0 KiB", "Dismiss"]]);
-  expect(labels({ sent, state: during("failed") })).toHaveLength(1);
-  expect(labels({ sent, state: during("fetching") })).toEqual([]);
-  expect(labels({ sent, state: { ...EMPTY, files: new Map([["f", {} as FileRow]]) } })).toEqual([]);
+  expect(labels({ incoming })).toEqual([["Download 2.0 KiB", "Dismiss"]]);
+  expect(labels({ incoming, state: during("failed") })).toHaveLength(1);
+  expect(labels({ incoming, state: during("fetching") })).toEqual([]);
+  expect(labels({ incoming, state: { ...EMPTY, files: new Map([["f", {} as FileRow]]) } })).toEqual([]);
 });
 
 it("shows full progress only when nothing is pending", () => {
   expect([[0, 0], [0, 5], [1_000_000, 1]].map(([files = 0, wanted = 0]) => progressOf({ files, wanted }))).toEqual([100, 0, 99]);
-});
-
-it("lists a file as deleted only if it has not come back", () => {
-  const versions = [["d/back", 0, false], ["d/back", 1, true], ["d/e/Gone", 1, true], ["d/e/Gone", 2, true]]
-    .map(([path, number, deleted]) => ({ path, number, deleted, kind: "file" }) as PathVersion);
-  expect(deletedFiles(versions, "/f", "gone").map(({ relative, path }) => [relative, path])).toEqual([["d/e/Gone", "/f/d/e/Gone"]]);
-  expect(deletedFiles(versions, "/f", "back")).toEqual([]);
 });
 
 it("keeps any path intact in an address, and leaves ~/ to the daemon", () => {

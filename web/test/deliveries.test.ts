@@ -1,24 +1,10 @@
-import { afterEach, expect, it, vi } from "vitest";
-import { deliveryLine, detailOf, followDeliveries, stateOf } from "../src/deliveries";
-import type { Delivery } from "../src/shapes";
-
-const states = vi.hoisted(() => [] as string[]);
-vi.mock("../src/api", () => ({ get: async () => [{ state: states.shift() }] }));
-vi.mock("../src/toast", () => ({}));
-afterEach(() => void vi.useRealTimers());
+import { expect, it } from "vitest";
+import { deliveryLine, detailOf, stateOf } from "../src/deliveries";
 
 it("shows the progress of a transfer, and otherwise the escaped reason", () => {
   expect(detailOf({ state: "transferring", why: "", bytes: 200, bytes_done: 99 })).toBe("49 %");
   expect(detailOf({ state: "transferring", why: "", bytes: 0, bytes_done: 0 })).toBe("0 %");
   expect(detailOf({ state: "waiting", why: "\u202ebob is offline", bytes: 1, bytes_done: 0 })).toBe("\\u{202e}bob is offline");
-});
-
-it("polls until every file is received", async () => {
-  vi.useFakeTimers();
-  states.push("waiting", "failed", "transferring", "received", "not asked for");
-  followDeliveries<Delivery[]>("deliveries", (files) => files, () => true, () => undefined).stale();
-  await vi.advanceTimersByTimeAsync(60_000);
-  expect(states).toEqual(["not asked for"]);
 });
 
 it("says at both ends that a held file has arrived, and why another one waits", () => {

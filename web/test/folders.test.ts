@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { totalOf } from "../src/folders/listing";
-import { excludedLines, extentOf, freedLines, isSettled, localInput, memberLine, pathIn, restoreLine, stateWords } from "../src/folders/words";
+import { totalOf } from "../src/folders/browser/listing";
+import { excludedLines, extentOf, isSettled, localInput, memberLine, pathIn, restoreLine, stateWords } from "../src/folders/words";
 import type { Folder, MemberProgress } from "../src/shapes";
 import states from "./folder-states.json";
 
@@ -33,11 +33,6 @@ test("an exclusion of many paths names refusals and only copies first", () => {
   const safe = Array.from({ length: 50 }, () => ({ path: "/n/a", refused: null, done }));
   const paths = [...safe, { path: "/n/b", refused: null, done: { ...done, copies: [] } }, { path: "/n/c", refused: "too many rules", done: null }];
   expect(excludedLines("/n", { paths }).join("\n")).toMatch(/^Excluded 51 of 52 paths.\nc was not excluded: too many rules\nb is excluded. Keep.*\na is .* on bob/);
-});
-
-test("a free counts the files that stay because they are ignored", () => {
-  const freed = { files: 1, bytes: 9, single: [], kept: [], holders: [], kept_bytes: 0, kept_files: 3, left_out_files: 2, unasked: [], stopped: null };
-  expect(freedLines(freed)).toEqual(["Freed 9 B in 1 file.", "Kept 3 files (2 ignored or excluded):"]);
 });
 
 test("a preset time keeps its milliseconds", () => {

@@ -4,7 +4,7 @@ import { EMPTY, reduce } from "../src/store";
 import { idOf, node } from "./some";
 
 const api = vi.hoisted(() => ({ get: vi.fn(), post: vi.fn() }));
-vi.mock("../src/api", () => api);
+vi.mock("../src/api", async (original) => ({ ...(await original<object>()), ...api }));
 const { nodes } = reduce(EMPTY, ["nas", "pi", "pi", "a; reboot", "-oProxyCommand"].map((name, at) => node(at, "alive", name)));
 const NAS = idOf(0);
 
@@ -22,5 +22,5 @@ it("reuses only a working forward to the same device and port", async () => {
   expect(await forwardedUrl(nodes, NAS, 80)).toBe("http://127.0.0.1:2/");
   expect(await forwardedUrl(nodes, NAS, 443)).toBe("https://127.0.0.1:9/");
   expect(await forwardedUrl(nodes, idOf(1), 80)).toBe("http://127.0.0.1:9/");
-  expect(api.post.mock.calls).toEqual([["forward", { to: NAS, port: 443, local: 0 }], ["forward", { to: idOf(1), port: 80, local: 0 }]]);
+  expect(api.post.mock.calls.filter(([path]) => path === "forward")).toEqual([["forward", { to: NAS, port: 443, local: 0 }], ["forward", { to: idOf(1), port: 80, local: 0 }]]);
 });

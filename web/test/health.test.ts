@@ -45,7 +45,7 @@ describe("green means safe", () => {
     ["critical: 2 problems", { problem_list: [problem({ severity: "critical" }), problem()] }, []],
     ["neutral: 1 muted", { problem_list: [problem({ muted: true })] }, []],
     ["neutral: 2 devices unknown", { unknown_devices: 2 }, []],
-    ["neutral: 3 changes only here", {}, [folder({ safety: { ...SAFETY, only_here: 3 } })]],
+    ["neutral: 3 files only here", {}, [folder({ safety: { ...SAFETY, only_here: 3 } })]],
     ["neutral: checking", {}, [folder({ state: "missing" })]],
     ["neutral: checking", {}, undefined],
   ])("in the header: %s", (expected, status, folders) => {
@@ -71,7 +71,7 @@ describe("green means safe", () => {
     ["safe: up to date", {}, []],
     ["warning: 1 problem", {}, [problem()]],
     ["neutral: 1 muted", {}, [problem({ muted: true })]],
-    ["neutral: 1 change only here", { safety: { ...SAFETY, only_here: 1 } }, []],
+    ["neutral: 1 file only here", { safety: { ...SAFETY, only_here: 1 } }, []],
     ["neutral: up to date", { safety: { ...SAFETY, copies: 1 } }, []],
     ["neutral: up to date", { members: [member(), member({ backlog: null })] }, []],
     ["neutral: up to date", { members: [member({ presence: "stopped" })] }, []],

@@ -1,6 +1,6 @@
 import jsqr from "jsqr";
 import { describe, expect, it } from "vitest";
-import { modulesOf } from "../src/invite";
+import { modulesOf } from "../src/members/invitation";
 
 const PIXELS = 4;
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { termsOf } from "../src/members/invitations";
+import { termsOf } from "../src/members/invitation";
 import { actionsOn, isBlocked, removalNeedsCode, standingOf } from "../src/members/standing";
 import { memberFacts, names } from "../src/members/words";
 import type { Member } from "../src/shapes";

@@ -21,6 +21,7 @@ const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile:
 
 async function newPage(options) {
   const context = await browser.newContext(options);
+  if (process.env.QUICK) context.setDefaultTimeout(6000);
   cleanups.getStore().push(() => context.close());
   return await context.newPage();
 }
@@ -181,7 +182,7 @@ const tests = {
     assert.deepEqual(odd, []);
   },
 
-  async "the file browser pages, keeps its place in the address, and ignores a late answer"() {
+  async "the file browser scrolls, keeps its place in the address, and ignores a late answer"() {
     const { page, odd, origin } = await enter(["--still"]);
     const first = (name) => page.waitForSelector(`[data-entry="${name}"]:first-child`);
     await page.click('[data-summary$="photos"] a');
@@ -191,13 +192,10 @@ const tests = {
     await first("2026");
     assert.equal(await page.locator('[data-entry$="late.txt"], main b').count(), 0);
     await page.click('[data-entry="2026"] a');
-    await page.click("[name=next]:enabled");
-    await first("2026/IMG_1100.jpg");
-    await page.click("[name=next]");
-    await drawn(page, "[data-entry]", 50);
-    assert.ok(await page.locator("[name=next]").isDisabled());
-    await page.click("[name=previous]");
-    await first("2026/IMG_1100.jpg");
+    await page.waitForSelector('[data-entry][aria-setsize="250"]');
+    await page.evaluate(() => document.querySelector(".panel").scrollTo(0, 1e6));
+    await page.waitForSelector('[data-entry="2026/IMG_1249.jpg"]');
+    assert.ok((await page.locator("[data-entry]").count()) < 60, "only the rows in sight exist");
     await page.fill("[name=folder-search]", "img_124");
     await drawn(page, "[data-entry]", 10);
     await page.reload();
@@ -316,7 +314,7 @@ const tests = {
     await chooseAction(page, "port");
     await page.fill('dialog [name="port"]', "ssh");
     await page.click('dialog button.primary');
-    await page.waitForSelector('dialog .failure:has-text("a port is no number")');
+    await page.waitForSelector('dialog .failure:has-text("This is not a port")');
     await page.fill('dialog [name="port"]', "22");
     await page.fill('dialog [name="local"]', "2222");
     await page.click('dialog button.primary');
@@ -555,8 +553,7 @@ const tests = {
     await mine.locator("[data-shared]").waitFor();
     assert.equal(await mine.locator(".text").textContent(), "The pictures!\nholiday.tar (700 MiB)");
     await mine.locator('[data-shared] [data-kind="received"]').waitFor();
-    assert.equal(await mine.locator("[data-shared]").textContent(), "holiday.tar700 MiBreceivedDownloadDownload in browser");
-    assert.ok(await mine.locator(".download").isHidden());
+    assert.equal(await mine.locator("[data-shared]").textContent(), "holiday.tar700 MiBreceivedDownload in browser");
     const { ticket } = await (await act("file-ticket", { name: "film.mkv" })).json();
     await act("letter", { node: "bob", text: `Look:\n${ticket}` });
     const box = page.locator(".theirs [data-shared]");
@@ -779,7 +776,7 @@ const tests = {
     assert.match(await page.locator("[data-conflict]").textContent(), /Current.*budget\.ods.*Conflict copy.*budget\.conflict-desk/);
     await page.click("[data-conflict] .resolve");
     assert.equal(await page.locator('.diff [data-side="current"]').textContent(), "-<b>food</b>");
-    assert.deepEqual(await page.locator("dialog fieldset button").evaluateAll((all) => all.map(({ name }) => name)), ["current", "copy", "both"]);
+    assert.deepEqual(await page.locator("dialog .result ~ .buttons [name]").evaluateAll((all) => all.map(({ name }) => name)), ["current", "copy", "both"]);
     const [resolving] = await Promise.all([page.waitForRequest("**/folders/resolve"), page.click("dialog [name=copy]")]);
     assert.deepEqual([resolving.postDataJSON().keep, resolving.postDataJSON().if_unchanged], ["copy", "0123456789abcdef"]);
     await page.waitForSelector(".diff", { state: "detached" });
@@ -813,7 +810,7 @@ const tests = {
     const preview = await restored(folder.locator("[data-fix=restore]"));
     assert.ok(preview.dry_run && preview.at_ms > 0);
     await page.waitForSelector('dialog :text("Would restore 1 file")');
-    assert.deepEqual(await restored(page.locator("dialog [name=restore]")), { ...preview, dry_run: false });
+    assert.deepEqual(await restored(page.locator("dialog [name=restore]")), (({ dry_run: _, ...plan }) => plan)(preview));
     await page.waitForSelector("dialog [name=undo]");
     await page.keyboard.press("Escape");
     await folder.locator("> details > summary").click();
@@ -928,10 +925,10 @@ const tests = {
     await row.locator('[role=alert]:has-text("from 0 to 1 TB/s")').waitFor();
     await row.locator('button:text("Reset")').click();
     await page.waitForFunction(() => document.querySelector('[name="pieces.upload_bytes_per_second"]').value === "0");
+    assert.match(await page.locator('[data-setting="label"]').textContent(), /requires a restart/);
     await page.fill("[name=settings-filter]", "secret");
     assert.deepEqual(await page.locator(".setting:visible label").allTextContents(), ["Network secret"]);
     assert.ok(await page.locator('[name="network.secret"]').isDisabled());
-    assert.match(await page.locator('[data-setting="label"]').textContent(), /requires a restart/);
     assert.deepEqual(odd.filter((one) => !one.includes("409")), []);
   },
 

@@ -1,5 +1,4 @@
 import { expect, it } from "vitest";
-import { actionOf } from "../src/folders/actions";
 import { memberLine } from "../src/folders/words";
 import { resultLines } from "../src/replicas/words";
 import type { MemberProgress, ReplicaVerified } from "../src/shapes";
@@ -26,9 +25,4 @@ it("reports no damage only if a verification found none", () => {
 
 it("reports a replica's error instead of success", () => {
   expect(resultLines({ ...NAS, error: "it is offline", verified: null }, "rekey")).toEqual([{ text: "Failed on nas: it is offline", warning: true }]);
-});
-
-it("has a button for each fix, but not for a command that runs on the replica", () => {
-  const actions = (["discard_removed", "keep_removed", "on_replica"] as const).map((action) => actionOf({ action, effect: "", command: "" }));
-  expect(actions.map(Boolean)).toEqual([true, true, false]);
 });

@@ -114,11 +114,9 @@ describe("bounds", () => {
     expect(reduce(after, [log(LOG_MAX * 3 + 1)]).log.length).toBe(LOG_MAX);
   });
 
-  it("keep the last states of letters, and a few news", () => {
+  it("count the events about letters, and keep a few news", () => {
     const events = Array.from({ length: 2000 }, (_, n) => ({ name: "outbox", data: { id: String(n), to: idOf(1), state: "sent", why: "", at_ms: n } }));
     const after = reduce(begun, [...events, ...Array.from({ length: 100 }, (_, n) => node(100 + n))]);
-    expect(after.outbox.size).toBe(500);
-    expect(after.outbox.has("1999")).toBe(true);
     expect(after.letterNews).toBe(2000);
     expect(after.news.length).toBe(20);
   });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { embeddedThumbnail } from "../src/folders/exif";
-import { TileCache } from "../src/folders/thumbnails";
+import { embeddedThumbnail } from "../src/folders/browser/exif";
+import { TileCache } from "../src/folders/browser/thumbnails";
 
 const SEEDS = 500;
 const HEADER_BYTES = 38;
@@ -15,15 +15,15 @@ function seeded(seed: number): Random {
 
 const segment = (marker: number, body: number[]): number[] => [0xff, marker, (body.length + 2) >> 8, (body.length + 2) & 255, ...body];
 
-/** The start of a JPEG up to the end of its thumbnail, with any byte order, and with other segments and tags. */
-function photo(random: Random, isLinked = true) {
+/** The start of a JPEG up to the end of its thumbnail, with any byte order, and with other tags. */
+function photo(random: Random, isLinked = true, thumbnail?: number[]) {
   const little = random(2) === 0;
   const noise = (most: number): number[] => Array.from({ length: random(most) }, () => random(256));
   const word = (value: number, length: number): number[] => Array.from({ length }, (_, at) => (value >> (8 * (little ? at : length - 1 - at))) & 255);
   const tag = (id: number, value: number): number[] =>
     [...word(id, 2), ...(random(2) ? [word(3, 2), word(1, 4), word(value, 2), 0, 0] : [word(4, 2), word(1, 4), word(value, 4)]).flat()];
   const orientation = random(9);
-  const body = noise(300);
+  const body = thumbnail ?? noise(300);
   const tags = [...noise(5).map((id) => tag(id, 7)), ...(orientation ? [tag(0x1_12, orientation)] : [])];
   const gap = noise(20);
   const second = 14 + 12 * tags.length + gap.length;
@@ -31,8 +31,7 @@ function photo(random: Random, isLinked = true) {
     word(little ? 0x49_49 : 0x4d_4d, 2), word(42, 2), word(8, 4), word(tags.length, 2), ...tags, word(isLinked ? second : 0, 4), gap,
     word(2, 2), tag(0x2_01, second + 30), tag(0x2_02, body.length + 2), word(0, 4), 0xff, 0xd8, body,
   ].flat();
-  const others = noise(4).flatMap((kind) => segment(0xe0 + (kind % 3), noise(30)));
-  return { bytes: Uint8Array.of(0xff, 0xd8, ...others, ...segment(0xe1, [...new TextEncoder().encode("Exif\0\0"), ...tiff])), body, orientation };
+  return { bytes: Uint8Array.of(0xff, 0xd8, ...segment(0xe1, [...new TextEncoder().encode("Exif\0\0"), ...tiff])), body, orientation };
 }
 
 test("a thumbnail is found in any layout, and gets the photo's orientation", async () => {
@@ -50,6 +49,16 @@ test("a thumbnail that is cut off or unlinked is not used", () => {
     expect(embeddedThumbnail(bytes.buffer.slice(0, random(bytes.length))), `seed ${seed}`).toBeUndefined();
     expect(embeddedThumbnail(photo(random, false).bytes.buffer), `seed ${seed}`).toBeUndefined();
   }
+});
+
+const isUsed = (...all: number[]): boolean => embeddedThumbnail(Uint8Array.from(all).buffer) !== undefined;
+const frame = (width: number, height: number): number[] => segment(0xc0, [8, height >> 8, height & 255, width >> 8, width & 255, 3]);
+
+test("the thumbnail of an edited photo is not used", () => {
+  const { bytes } = photo(seeded(1), true, frame(160, 120));
+  const shapes = [[4000, 3000], [6000, 4000], [3000, 4000], [3000, 3000], [4000, 1000]] as const;
+  expect(shapes.map(([width, height]) => isUsed(...bytes, ...frame(width, height)))).toEqual([true, true, false, false, false]);
+  expect(isUsed(0xff, 0xd8, ...segment(0xe0, [...new TextEncoder().encode("JFIF")]), ...bytes.slice(2), ...frame(4000, 3000))).toBe(false);
 });
 
 test("damaged bytes never throw, and never yield more than was read", () => {

@@ -9,7 +9,7 @@ export const SCREENS = { desktop: {}, phone: { width: 390, height: 844, phone: t
 /** Checks that the view is accessible and fits the screen, and leaves a screenshot. */
 export async function inspect(visit, name) {
   const { page } = visit;
-  await page.evaluate(() => document.getElementById("toasts").replaceChildren());
+  await page.evaluate(() => document.querySelectorAll(".toast > button").forEach((dismiss) => dismiss.click()));
   await until("nothing moves", () => page.evaluate(() => document.getAnimations().every((one) => one.playState !== "running")));
   await visit.shot(name);
   assert.deepEqual((await ails(page)).found, [], name);

@@ -2,7 +2,6 @@
 
 import { recentFailures } from "../files/failures";
 import { offerSize } from "../folders/words";
-import type { SentFile } from "../previews";
 import type { Conversation, Delivery, Folder, FolderOffer } from "../shapes";
 import type { State } from "../store";
 import { count, nameOf, size, visible } from "../words";
@@ -10,14 +9,18 @@ import { count, nameOf, size, visible } from "../words";
 export type Remedy = { label: string } & (
   | { kind: "view"; view: string; query?: Record<string, string> }
   | { kind: "accept" | "decline"; offer: FolderOffer }
-  | { kind: "download"; file: SentFile }
+  | { kind: "download"; file: Delivery }
   | { kind: "ignore"; id: string }
 );
 
 export interface Item {
   kind: "unsent" | "conflict" | "offer" | "file" | "message";
+  /** Tells it from the other items of its kind. */
+  id: string;
   title: string;
   text: string;
+  /** The conversation whose newest message stands for the text. */
+  conversation?: Conversation;
   /** The safest comes first. */
   remedies: Remedy[];
 }
@@ -27,10 +30,8 @@ export interface Facts {
   folders: readonly Folder[];
   offers: readonly FolderOffer[];
   conversations: readonly Conversation[];
-  /** The newest message from a device. */
-  preview: (id: string) => string;
-  /** Files in received messages. */
-  sent: readonly SentFile[];
+  /** The files in received messages. */
+  incoming: readonly Delivery[];
   /** The files that this device has sent, oldest first. */
   outgoing: readonly Delivery[];
   /** The IDs of the items that the user has dismissed. */
@@ -41,38 +42,50 @@ const details = (path: string, label: string): Remedy => ({ kind: "view", view: 
 
 const idOf = (file: Delivery): string => file.message + file.file_id;
 
-export function attention({ state, folders, offers, conversations, preview, sent, outgoing, handled }: Facts): Item[] {
+/** How long a file counts as waiting, as for `kith receive`. */
+const WAITING_MS = 30 * 86_400_000;
+
+const isWaiting = ({ state, ticket, at_ms: at }: Delivery): boolean => state !== "received" && !!ticket && Date.now() - at <= WAITING_MS;
+
+export function attention({ state, folders, offers, conversations, incoming, outgoing, handled }: Facts): Item[] {
   const started = new Set([...state.transfers.values()].filter(({ phase }) => phase !== "failed").map(({ file_id }) => file_id));
+  const waiting = new Map(incoming.filter(isWaiting).map((file) => [file.file_id, file]));
   return [
     ...recentFailures(outgoing).filter((file) => !handled.includes(idOf(file))).map((file): Item => ({
       kind: "unsent",
+      id: idOf(file),
       title: `${visible(file.name, 80)} was not received by ${nameOf({ id: file.with, label: file.label })}`,
       text: visible(file.why, 300),
       remedies: [{ kind: "view", view: "files", label: "Show files" }, { kind: "ignore", id: idOf(file), label: "Dismiss" }],
     })),
     ...folders.filter(({ conflicts }) => conflicts > 0).map(({ name, path, conflicts }): Item => ({
       kind: "conflict",
+      id: path,
       title: visible(name, 80),
       text: count(conflicts, "conflicting file"),
       remedies: [details(path, "Review")],
     })),
     ...offers.map((offer): Item => ({
       kind: "offer",
+      id: offer.id,
       title: visible(offer.name, 80),
       text: `${nameOf(offer.from)} wants to ${offer.encrypted ? "store an encrypted backup of this folder here" : `share this folder with you${offer.upgrade ? "" : `: ${offerSize(offer)}`}`}`,
       remedies: [{ kind: "accept", offer, label: "Accept…" }, { kind: "decline", offer, label: "Decline" }],
     })),
-    ...sent.filter(({ file_id: id }) => !state.files.has(id) && !started.has(id) && !handled.includes(id)).map((file): Item => ({
+    ...[...waiting.values()].filter(({ file_id: id }) => !state.files.has(id) && !started.has(id) && !handled.includes(id)).map((file): Item => ({
       kind: "file",
-      title: `File from ${nameOf({ id: file.message.from, label: file.message.label })}`,
-      text: file.message.text,
+      id: file.file_id,
+      title: `File from ${nameOf({ id: file.with, label: file.label })}`,
+      text: visible(file.name, 200),
       remedies: [{ kind: "download", file, label: `Download ${size(file.bytes)}` }, { kind: "ignore", id: file.file_id, label: "Dismiss" }],
     })),
-    ...conversations.filter(({ unread }) => unread > 0).map(({ with: id, label, unread }): Item => ({
+    ...conversations.filter(({ unread }) => unread > 0).map((conversation): Item => ({
       kind: "message",
-      title: `${count(unread, "unread message")} from ${nameOf({ id, label })}`,
-      text: preview(id),
-      remedies: [{ kind: "view", view: "letters", query: { with: id }, label: "Read" }],
+      id: conversation.with,
+      title: `${count(conversation.unread, "unread message")} from ${nameOf({ id: conversation.with, label: conversation.label })}`,
+      text: "",
+      conversation,
+      remedies: [{ kind: "view", view: "letters", query: { with: conversation.with }, label: "Read" }],
     })),
   ];
 }

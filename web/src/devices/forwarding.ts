@@ -1,5 +1,6 @@
 // Finds the address or the command that reaches a port of another device.
 
+import { Refused } from "../api";
 import { call, read } from "../operations";
 import type { State } from "../store";
 
@@ -23,8 +24,11 @@ export function commandFor(nodes: State["nodes"], id: string, port: number, isRe
 /** The URL of a working forward to the port. Starts one if there is none. */
 export async function forwardedUrl(nodes: State["nodes"], id: string, port: number): Promise<string> {
   const name = uniqueName(nodes, id);
+  const { refusal } = await call("forward/check", { to: id, port, connect: true });
+  if (refusal) throw new Refused({ code: "refused", what: `Port ${port} does not answer`, why: refusal, try: "Start the service on that device." });
   const { forwards } = await read("forwards", {});
-  const existing = forwards.find((one) => one.to === name && one.port === port && !one.problem);
+  // A temporary forward always listens: its problem is that of an earlier connection.
+  const existing = forwards.find((one) => one.to === name && one.port === port && (!one.problem || one.source === "temporary"));
   const { local } = existing ?? (await call("forward", { to: id, port, local: 0 }));
   return `${HTTPS_PORTS.includes(port) ? "https" : "http"}://127.0.0.1:${local}/`;
 }

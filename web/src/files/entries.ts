@@ -1,6 +1,6 @@
 // Joins files and their deliveries, so that each file is listed once.
 
-import type { Deliveries, Delivery, FileRow } from "../shapes";
+import type { Deliveries, Delivery, FileRow, Transfer } from "../shapes";
 import { byName } from "../words";
 
 export interface Entry {
@@ -37,3 +37,5 @@ export function entriesOf(files: Iterable<FileRow>, deliveries: Pick<Deliveries,
   }
   return [...entries.values()].toSorted((a, b) => b.latestMs - a.latestMs || byName(a, b));
 }
+
+export const isRunning = ({ phase }: Transfer): boolean => phase !== "done" && phase !== "stopped" && phase !== "failed";

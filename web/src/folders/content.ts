@@ -1,9 +1,13 @@
 // The addresses at which a browser reads the files of a folder, also those that only other devices have.
 
-import { post, Refused, send } from "../api";
-import { h } from "../dom";
-import type { FolderKey, ListedEntry } from "../shapes";
-import { attempt } from "../toast";
+import { Refused, send } from "../api";
+import { startDownload } from "../files/save";
+import { call } from "../operations";
+import type { Here } from "../shapes";
+import { attempt } from "../ui/toast";
+
+/** A browser drops downloads that follow each other too closely. */
+const PAUSE_MS = 200;
 
 /** A file. Without `content`, it is the current version. */
 export interface Readable {
@@ -12,7 +16,8 @@ export interface Readable {
 }
 
 /** A file on this disk is read as it is there. */
-export const readable = ({ path, content, here }: ListedEntry): Readable => ({ path, content: here === "none" ? content : null });
+export const readable = (path: string, { content, here }: { content: string | null; here?: Here }): Readable =>
+  ({ path, content: here && here !== "none" ? null : content });
 
 /** The request for a file, as `send` takes it. */
 const contentRequest = ({ path, content }: Readable): string =>
@@ -26,16 +31,12 @@ export async function readContent(file: Readable, range: string, signal: AbortSi
 }
 
 /** A key for addresses. Pictures and downloads are requested without the page key. */
-export const keyOf = async (folder: string): Promise<string> => (await post<FolderKey>("folders/key", { folder })).key;
+export const keyOf = async (folder: string): Promise<string> => (await call("folders/key", { folder })).key;
 
 export const addressOfContent = (file: Readable, key: string, inline = true): string =>
   `/api/v1/${contentRequest(file)}&inline=${inline}&key=${encodeURIComponent(key)}`;
 
-export async function download(folder: string, file: Readable): Promise<void> {
+export async function download(folder: string, files: readonly Readable[]): Promise<void> {
   const key = await attempt(keyOf(folder));
-  if (!key) return;
-  const anchor = h("a", { href: addressOfContent(file, key, false), download: "" });
-  document.body.append(anchor);
-  anchor.click();
-  anchor.remove();
+  if (key) files.forEach((file, at) => setTimeout(() => startDownload(addressOfContent(file, key, false)), at * PAUSE_MS));
 }

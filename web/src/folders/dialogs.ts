@@ -1,8 +1,8 @@
-// The cards and dialogs that `load` fetches, as one file.
+// The dialogs of folders that other views open, as one file.
 
-export { fillCards } from "./card";
-export { openHistory, openVersions } from "./history";
-export { shareWithDevice } from "./sharing";
-export { addTree } from "./choosing";
-export { explainPath, freePath } from "./paths";
-export { openPreview } from "./preview";
+export { backUp } from "../replicas/back-up";
+export { applyFix, resume } from "./actions";
+export { addFolder, joinFolder } from "./adding";
+export { openVersions } from "./history";
+export { accept, decline } from "./offers";
+export { ShareFolders, shareWithDevice } from "./sharing";

@@ -1,15 +1,16 @@
 // Texts about what a folder would lose if this device died now.
 
+import { present } from "../clock";
 import type { FolderSafety } from "../shapes";
 import { ago, count, visible } from "../words";
 
-export function copiesLine(safety: FolderSafety, now = Date.now()): string {
+export function copiesLine(safety: FolderSafety, now = present()): string {
   const backup = safety.backup_ms ? `last backup ${ago(safety.backup_ms, now)} ago` : "no complete backup yet";
   const copies = safety.copies ? count(safety.copies, "complete copy", "complete copies") : "no confirmed copy";
   return `${copies} · ${safety.has_backup ? backup : "no backup"}`;
 }
 
-export function onlyHereLine(safety: FolderSafety, now = Date.now()): string {
+export function onlyHereLine(safety: FolderSafety, now = present()): string {
   if (!safety.only_here) return "";
   const { only_here: files, only_here_since_ms: since } = safety;
   const age = since ? `${files > 1 ? ", the oldest" : ""} for ${ago(since, now)}` : "";

@@ -1,8 +1,9 @@
 // Texts about synced folders. All text of peers goes through `visible`.
 
-import type { Folder, FolderMember, FolderOffer, Freed, ListedEntry, MemberProgress, PathVersion, Posts, ReplicaDetails, Restored, UnaskedMember } from "../shapes";
+import { present } from "../clock";
+import type { Folder, FolderMember, FolderOffer, ListedEntry, MemberProgress, PathVersion, Posts, ReplicaDetails, Restored, UnaskedMember } from "../shapes";
 import { withUnit } from "../units";
-import { ago, capitalized, count, dayAndTime, nameOf, size, visible } from "../words";
+import { ago, capitalized, count, dayAndTime, dotted, nameOf, size, visible } from "../words";
 
 /** Most paths that a report names. */
 const PATHS_NAMED = 20;
@@ -10,15 +11,23 @@ const PATHS_NAMED = 20;
 /** The consequences that the daemon names, as sentences. */
 export const sentences = (consequences: readonly string[] = []): string[] => consequences.map((line) => `${capitalized(visible(line, 600))}.`);
 
+export const folderName = ({ name }: { name: string }): string => visible(name, 80);
+
+/** An absolute path, relative to its folder. */
+export const pathBelow = (root: string, path: string): string => visible(path.startsWith(`${root}/`) ? path.slice(root.length + 1) : path, 300);
+
+/** Such a folder talks to no member, so it knows only whether their devices are online. */
+export const isIdle = ({ paused, state }: Folder): boolean => paused || state === "missing";
+
 /** The state of a folder, in the words of the command line. */
-export function stateWords({ state, wanted, stopped, restriction, received, members }: Folder): string {
+export function stateWords({ state, wanted, stopped, restriction, received, members, open_offers: offers }: Folder): string {
   const known = wanted === 0 && received.state;
   if ((state === "syncing" || state === "alone") && known === "incomplete") return known;
   if (state === "syncing" && known === "unknown") return known;
   if (state === "syncing") return `${wanted.toLocaleString("en")} to sync`;
   if (state === "missing" && stopped && stopped !== "root_missing") return "stopped";
   if (state === "alone" && restriction === "excluded") return "unshared";
-  if (state === "alone" && members.length === 0) return "not shared";
+  if (state === "alone" && members.length === 0) return offers?.length ? "offered" : "not shared";
   if (state === "alone") return members.every(({ replica }) => replica?.disk) ? "disk away" : "not connected";
   return state === "up_to_date" ? "up to date" : state;
 }
@@ -48,7 +57,7 @@ export const isSettled = ({ presence, backlog, failing, differing, copy }: Membe
   presence === "online" && backlog === 0 && failing + differing === 0 && copy.state === "complete";
 
 /** A member with its presence, backlog and last contact. */
-export function memberLine(member: MemberProgress, now = Date.now()): string {
+export function memberLine(member: MemberProgress, now = present()): string {
   const { backlog, replica, last_contact_ms: contact } = member;
   const outdated = member.presence === "offline" || member.presence === "connecting";
   const settled = { complete: "up to date", incomplete: "incomplete", unknown: "not known to be complete" }[member.copy.state];
@@ -64,7 +73,7 @@ export function memberLine(member: MemberProgress, now = Date.now()): string {
     !member.writer && !replica && "read-only",
     ...(replica ? [...storageFacts(replica), replica.verified_ms ? `verified ${ago(replica.verified_ms, now)} ago` : "not verified yet"] : []),
   ];
-  return `${nameOf(member)}: ${parts.filter(Boolean).join(" · ")}`;
+  return `${nameOf(member)}: ${dotted(...parts)}`;
 }
 
 /** What is known about a version, without its path. */
@@ -78,7 +87,7 @@ export function versionLine(version: PathVersion): string {
     version.deleted && typeof ended === "number" && `deleted ${dayAndTime(ended)}`,
     holders.length > 0 && `stored on ${holders.join(", ")}`,
   ];
-  return parts.filter(Boolean).join(" · ");
+  return dotted(...parts);
 }
 
 export const unaskedLine = (members: FolderMember[] = []): string =>
@@ -97,16 +106,6 @@ export function placeWords({ here, here_bytes: bytes, holders, sync }: ListedEnt
 /** The size of an offered folder, beside the free space in the home directory. */
 export const offerSize = ({ size: told, free_bytes: free }: FolderOffer): string =>
   told ? `${told.whole ? "" : "at least "}${size(told.bytes)}${typeof free === "number" ? ` (${size(free)} free)` : ""}` : "size unknown";
-
-/** What was freed, and what stays. */
-export const freedLines = ({ files, bytes, single, kept, kept_files: staying, left_out_files: leftOut = 0, unasked, stopped }: Freed): string[] => [
-  `Freed ${size(bytes)} in ${count(files, "file")}.`,
-  ...single.map((one) => `Only one confirmed copy remains of ${count(one.files, "file")}, on ${nameOf(one)}.`),
-  stopped ? `Not all files were checked: ${visible(stopped, 300)}.` : "",
-  silentLine(unasked),
-  staying ? `Kept ${count(staying, "file")}${leftOut ? ` (${leftOut} ignored or excluded)` : ""}:` : "",
-  ...kept.slice(0, PATHS_NAMED).map(({ path, why }) => `${visible(path, 200)}: ${visible(why, 200)}`),
-].filter(Boolean);
 
 /** What was excluded, and where else it is. Refusals come first, and then the paths without another copy. */
 export function excludedLines(root: string, { paths }: Pick<Posts["folders/select"]["returns"], "paths">): string[] {

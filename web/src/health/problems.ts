@@ -1,7 +1,8 @@
 // Reads the daemon's list of problems. Knows neither the DOM nor the network.
 
+import { present } from "../clock";
 import type { HealthProblem, Status } from "../shapes";
-import { ago, nameOf, time, visible } from "../words";
+import { ago, dotted, nameOf, time, visible } from "../words";
 
 /** Everything in the list, with notes and muted problems. */
 export const listOf = (status: Status | null): HealthProblem[] => status?.problem_list ?? [];
@@ -23,13 +24,13 @@ export const titleOf = ({ device, folder }: HealthProblem): string => (folder ? 
 export const briefOf = ({ folder, summary }: HealthProblem): string => `${folder ? `${visible(folder.name, 80)}: ` : ""}${visible(summary, 120)}`;
 
 /** Since when it is known, how old that knowledge is, and for how long it is muted. */
-export function timesOf({ since_ms: since, reported_ms: reported, muted, muted_until_ms: until }: HealthProblem, now = Date.now()): string {
+export function timesOf({ since_ms: since, reported_ms: reported, muted, muted_until_ms: until }: HealthProblem, now = present()): string {
   const parts = [
     since && `began ${ago(since, now)} ago`,
     reported && `offline, last report ${ago(reported, now)} ago`,
     muted && `muted until ${until ? time(until, now) : "it ends"}`,
   ];
-  return parts.filter(Boolean).join(" · ");
+  return dotted(...parts);
 }
 
 /** Where to learn more: in a view, or on a device's card. */

@@ -29,8 +29,8 @@ function ofProblems(list: readonly HealthProblem[]): Verdict | null {
 }
 
 function ofOnlyHere(folders: readonly Folder[]): Verdict | null {
-  const changes = folders.reduce((sum, { safety }) => sum + (safety?.only_here ?? 0), 0);
-  return changes > 0 ? neutral(`${count(changes, "change")} only here`) : null;
+  const files = folders.reduce((sum, { safety }) => sum + (safety?.only_here ?? 0), 0);
+  return files > 0 ? neutral(`${count(files, "file")} only here`) : null;
 }
 
 /** A folder shows its trouble at once, whereas the list waits for some kinds to last. */

@@ -1,14 +1,9 @@
 // Texts about the member list. All text of peers goes through `visible`.
 
-import type { IssuedInvitation, ListState, Member, Members, RemovedMember } from "../shapes";
-import { ago, count, short, time, visible } from "../words";
-
-/** A sentence, and the command that it asks for. */
-export interface Advice {
-  text: string;
-  command?: string;
-  warning?: boolean;
-}
+import { present } from "../clock";
+import type { Invitation, IssuedInvitation, ListState, Member, Members, RemovedMember } from "../shapes";
+import type { Advice } from "../ui/parts";
+import { ago, count, dotted, short, time, visible } from "../words";
 
 const NAMES_MAX = 20;
 
@@ -27,12 +22,12 @@ export function names(all: readonly string[]): string {
 const inState = (members: readonly Member[], state: ListState): string =>
   names(members.filter((member) => member.state === state).map((member) => member.name));
 
-const present = (all: (Advice | false | "")[]): Advice[] => all.filter((one): one is Advice => Boolean(one));
+const given = (all: (Advice | false | "")[]): Advice[] => all.filter((one): one is Advice => Boolean(one));
 
 export const adminNames = ({ members }: Members): string =>
   names(members.filter((member) => member.role === "admin").map((member) => member.name));
 
-export function memberFacts(member: Member, me: string, now = Date.now()): string {
+export function memberFacts(member: Member, me: string, now = present()): string {
   const seen = member.last_contact_ms ? `last contact ${ago(member.last_contact_ms, now)} ago` : "never seen";
   const parts = [
     short(member.id),
@@ -41,14 +36,14 @@ export function memberFacts(member: Member, me: string, now = Date.now()): strin
     member.invited_by && `invited by ${visible(member.invited_by)}`,
     member.has_owner_key && "has the owner key",
   ];
-  return parts.filter(Boolean).join(" · ");
+  return dotted(...parts);
 }
 
 /** What to run on the members that do not enforce the list. */
 export function unenforced(members: readonly Member[], list: string): Advice[] {
   const waiting = inState(members, "not-accepted");
   const text = `Not enforced on ${waiting}. There, accept the list under Devices, or run:`;
-  return present([waiting && { text, command: `kith members accept ${list}`, warning: true }]);
+  return given([waiting && { text, command: `kith members accept ${list}`, warning: true }]);
 }
 
 /** What else a removal changes. */
@@ -56,7 +51,7 @@ function consequences(removed: RemovedMember): Advice[] {
   const name = visible(removed.name);
   const replicas = removed.need_new_code;
   const listed = (label: string, members: string[]): Advice | false => members.length > 0 && { text: `${label}: ${names(members)}.` };
-  return present([
+  return given([
     removed.becomes_admin && { text: `This device takes over as admin, because ${name} was the last one.` },
     listed("Admission undone", removed.dropped),
     listed("Removal undone", removed.restored),
@@ -77,7 +72,7 @@ export function removalResult(removed: RemovedMember): Advice[] {
   const confirmed = inState(members, "confirmed");
   const pending = inState(members, "pending");
   const offline = inState(members, "offline");
-  return present([
+  return given([
     confirmed && { text: `Confirmed: ${confirmed}.` },
     pending && { text: `Not confirmed yet: ${pending}. Devices shows when they have.` },
     offline && { text: `Offline: ${offline}. If they have accepted the list, they learn of it from any device when they return.` },
@@ -93,5 +88,18 @@ export function invitationFacts({ state, uses, used_by: usedBy, expires_ms: expi
     replaces ? `replaces ${visible(replaces)}` : name && `for ${visible(name)}`,
     usedBy.length > 0 && `joined: ${names(usedBy)}`,
   ];
-  return parts.filter(Boolean).join(" · ");
+  return dotted(...parts);
 }
+
+/** What the user must know about an invitation. */
+export const invitationNotes = ({ has_secret, reachable, known_only, private_only, terms, replacement }: Invitation): string[] => [
+  terms && `Invitation ${visible(terms.id)}: ${invitationFacts(terms)}. It is shown only once.`,
+  replacement?.becomes_admin && "The new device becomes an admin.",
+  replacement?.keeps_old && "The old device stays a member to hand over its folders. Afterwards, run kith leave on it.",
+  has_secret || terms
+    ? "Anyone with this invitation can join your network. Send it only to people you trust."
+    : "This network has no secret: anyone who can reach it can join, even without an invitation.",
+  !reachable && "Other devices cannot reach this one. Change the setting network.controller.listen.addr.",
+  reachable && private_only && "It only has private addresses, so a device elsewhere can join only if it has a public address: it then prints a command to run here. For others, turn on global discovery in the settings, or enable UPnP or PCP on the router.",
+  known_only && "Only pinned devices may connect, so pin the new device here too.",
+].filter((words) => typeof words === "string");

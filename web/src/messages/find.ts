@@ -8,6 +8,7 @@ export const HITS_MAX = 100;
 const PAGE = 1000;
 
 export interface Hit {
+  id: string;
   with: string;
   label: string;
   sent: boolean;
@@ -20,7 +21,7 @@ async function findIn(who: string, wanted: string, signal: AbortSignal, room: nu
   const { letters, label, older } = await read("conversation/{who}", { who, contains: wanted, limit: PAGE, ...(before ? { before } : {}) });
   const texts = await parseTickets(letters.map(({ text }) => text ?? ""));
   const hits = letters
-    .map(({ sent, at_ms: atMs }, at) => ({ with: who, label, sent, atMs, text: texts[at]?.rest ?? "" }))
+    .map(({ id, sent, at_ms: atMs }, at) => ({ id, with: who, label, sent, atMs, text: texts[at]?.rest ?? "" }))
     // The random letters of a ticket match many short words.
     .filter(({ text }) => text.toLowerCase().includes(wanted.toLowerCase()));
   if (!older || hits.length >= room || signal.aborted) return hits;

@@ -1,6 +1,6 @@
 // Draws the network as SVG. Each node and link is an element, which tests and tools can find.
 
-import { s, setAttr, setText } from "../dom";
+import { s, setAttr, setText } from "./elements";
 import { isHot, radiusOf, Room, type Drawing, type Scene, type SceneLink, type SceneNode } from "./scene";
 import { boundsOf } from "./view";
 import { rtt, short, stateName } from "../words";

@@ -1,7 +1,8 @@
 // Texts about backups, and the results of actions on them.
 
-import type { Advice } from "../members/words";
-import type { MemberProgress, MountedDisk, ReplicaAction, ReplicaResult } from "../shapes";
+import { folderName } from "../folders/words";
+import type { Folder, FolderMember, MemberProgress, MountedDisk, ReplicaAction, ReplicaResult } from "../shapes";
+import type { Advice } from "../ui/parts";
 import { count, nameOf, size, visible } from "../words";
 
 const DONE: Partial<Record<ReplicaAction, string>> = {
@@ -9,6 +10,8 @@ const DONE: Partial<Record<ReplicaAction, string>> = {
   keep_removed: "the changes are applied.",
   discard_removed: "the changes are in its history only.",
 };
+
+export const backupName = (folder: Folder, replica: FolderMember): string => `${folderName(folder)} on ${nameOf(replica)}`;
 
 export function resultLines(result: ReplicaResult, action: ReplicaAction): Advice[] {
   const { error, verified } = result;

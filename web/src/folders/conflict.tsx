@@ -1,0 +1,72 @@
+// The dialogs that resolve conflicts: one after a comparison, or many alike.
+
+import type { VNode } from "preact";
+import { Refused } from "../api";
+import { change, useRead } from "../query";
+import type { FoundFile, Keep } from "../shapes";
+import { open, report, Sheet, useClose } from "../ui/dialog";
+import { Alert, Failure, Loaded } from "../ui/failure";
+import { type Choices, FormDialog, Select } from "../ui/form";
+import { Button, More, Muted } from "../ui/parts";
+import { useTask } from "../ui/task";
+import { said } from "../ui/toast";
+import { count, size, time, visible } from "../words";
+import { Difference } from "./difference";
+import { pathBelow } from "./words";
+
+const FAILURES_MAX = 20;
+const SAFETY = "Whatever you discard is kept in the history. Merging two texts keeps the changes of both, also lines that both added at one place.";
+const KEEPS: Choices = [["", "Choose"], ["current", "The current files"], ["copy", "The conflict copies"], ["both", "Both: merge texts"]];
+
+const about = (file: FoundFile | null | undefined): string =>
+  (file ? `${time(file.modified_ms)}${file.by ? ` by ${visible(file.by)}` : ""} · ${size(file.bytes)}` : "deleted");
+
+function Conflict({ root, copy }: { root: string; copy: string }): VNode {
+  const sides = useRead("folders/conflict", { path: copy });
+  const task = useTask();
+  const close = useClose();
+  async function resolve(keep: Keep, state: string): Promise<void> {
+    const { path } = await change("folders/resolve", { path: copy, keep, if_unchanged: state });
+    close();
+    said(`Resolved ${visible(path, 200)}`);
+  }
+  const choice = (keep: Keep, words: string, state: string): VNode =>
+    <Button name={keep} onClick={() => task.run(() => resolve(keep, state))}>{words}</Button>;
+  return (
+    <Sheet title={`Resolve ${pathBelow(root, copy)}`} style="wide">
+      <Muted>{SAFETY}</Muted>
+      <Loaded query={sides}>
+        {(found) => (
+          <>
+            <div class="result"><Difference from={`Current file: ${about(found.current)}`} to={`Conflict copy: ${about(found.copy)}`} found={found} /></div>
+            <Alert error={task.error} />
+            <div class="buttons">
+              {choice("current", found.current ? "Keep the current file" : "Discard the copy", found.state)}
+              {choice("copy", "Keep the copy", found.state)}
+              {typeof found.diff === "string" && choice("both", "Merge both", found.state)}
+            </div>
+          </>
+        )}
+      </Loaded>
+    </Sheet>
+  );
+}
+
+/** `copy` is the absolute path of the conflict copy. */
+export const openConflict = (root: string, copy: string): void => open(<Conflict root={root} copy={copy} />);
+
+/** Resolves the conflicts at and below these paths. */
+export function resolveAll(paths: string[], name: string): void {
+  async function send(data: FormData): Promise<void> {
+    const { resolved, failed } = await change("folders/resolve-all", { paths, keep: data.get("keep") as Keep });
+    const words = `Resolved ${count(resolved.length, "conflict")}`;
+    if (failed.length === 0) return said(words);
+    const failures = failed.slice(0, FAILURES_MAX).map((problem) => <Failure key={problem.what} error={new Refused(problem)} />);
+    report(words, "", Promise.resolve([failures, <More key="more" all={failed.length} shown={FAILURES_MAX} remedy="their conflicts remain" />]));
+  }
+  open(
+    <FormDialog title={`Resolve the conflicts of ${name}`} name="resolve all" words={SAFETY} action="Resolve" send={send}>
+      <Select name="keep" label="Keep" required choices={KEEPS} />
+    </FormDialog>,
+  );
+}
