@@ -107,7 +107,7 @@ test("the grid turns embedded thumbnails upright, falls back to the picture, and
   writeFileSync(theirs(five, "2023/camera/upright.jpg"), readFileSync(theirs(five, "2023/camera/turned.jpg")));
   await five.bob.ask("folder", "wait", "photos", "--allow-only-here");
   await page.click("[name=grid]");
-  assert.equal(await redSide("upright"), "top");
+  await until("the tile shows the new version", async () => (await redSide("upright")) === "top");
 }));
 
 test("a remote video is sought without loading what lies before", world.page({}, async (visit, t, five) => {
@@ -187,7 +187,7 @@ test("a typed path is looked up, and a file's status says why it is not synced",
   await submit(".exclude", "*.key", '.failure:has-text("nothing was changed"):has-text(".kithignore")');
   assert.deepEqual(await excluded(), []);
   await submit(".exclude", "*.env", '.warning:has-text(".kithignore") ~ :text("<b>.env is excluded")');
-  await submit(".exclude", "2024/JUNE", '.warning:text-matches("june")');
+  await submit(".exclude", "2024/JUNE", '.warning :text-matches("june")');
   assert.deepEqual((await excluded()).toSorted(), ["2024/JUNE", "<b>.env", "caf\u00e9.env"]);
 
   await browse(visit, five);
@@ -218,7 +218,7 @@ test("a directory and the folder are freed and still sync, and a holder that is 
   await page.click("[data-folder] .opener");
   await page.click("[data-folder] .free");
   await page.click("dialog [name=yes]");
-  await page.waitForSelector('dialog :text("Kept 2 files (2 ignored or excluded)")');
+  await page.waitForSelector('dialog :text("Kept <b>.env: it is excluded")');
   await visit.shot("freed-folder");
   await page.keyboard.press("Escape");
   assert.deepEqual(["2024/notes.txt", "<b>.env"].map((path) => existsSync(mine(five, path))), [false, true]);

@@ -67,9 +67,10 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     await chooseAction(page, "replace");
     await page.click('dialog:has-text("offered ports") .dismiss');
     await page.click("[data-action=share]");
-    await page.selectOption("dialog [name=folder]", path);
+    await page.check(`dialog [name=folder][value="${path}"]`);
     await page.click("dialog [type=submit]");
     await until("dave has the offer", async () => (await five.dave.json("folders")).offers.some(({ name }) => name === `photos-${screen}`), SYNC_MS);
+    await page.click("dialog .dismiss");
     await page.click("[data-action=open]");
     await page.click('dialog:has(.failure:has-text("--grant")) .dismiss');
     for (const expected of [five.dave.id, undefined]) {

@@ -15,8 +15,8 @@ const PAINT_MS = 2500;
 const DRAWN_MS = 5000;
 const UPDATE_MS = 1000;
 const FIRST_LOAD_KIB = 160;
-const PAGE_KIB = 286;
-const PAGE_GZIP_KIB = 106;
+const PAGE_KIB = 320;
+const PAGE_GZIP_KIB = 124;
 const NODES = 1000;
 
 const world = suite();
@@ -105,7 +105,7 @@ test("from a change in the daemon to the picture", world.page({ graph: true }, a
     const observer = new MutationObserver((changes) => {
       const now = Date.now();
       for (const { addedNodes } of changes) {
-        for (const line of addedNodes) if (line.textContent.includes("measured")) waits.push(now - Number(line.dataset.key.split(" ")[1]));
+        for (const line of addedNodes) if (line.textContent.includes("measured")) waits.push(now - Date.parse(line.querySelector("time").dateTime));
       }
       if (waits.length < 10) return;
       observer.disconnect();

@@ -166,7 +166,7 @@ test("an encrypted replica is added, accepted, verified, unshared and removed", 
   await page.click('[name="back up"] [type=submit]');
   const shown = page.locator('[name="replica code"]');
   const code = await shown.locator("code").textContent();
-  assert.equal(await shown.locator("h2").textContent(), "Backup recovery code for taxes on carol");
+  assert.equal(await page.textContent("dialog h2"), "Backup recovery code for taxes on carol");
   for (const key of ["Escape", "Escape"]) await page.keyboard.press(key);
   await page.mouse.click(1, 1);
   await shown.locator("[type=submit]").click();

@@ -11,7 +11,7 @@ import { nodePath } from "./harness/daemons.mjs";
 
 const FILE_MS = 900_000;
 /** These files measure times, so nothing runs beside them. */
-const TIMED = /\/(measures|network)\.test\.mjs$/;
+const TIMED = /\/(measures|network|present)\.test\.mjs$/;
 
 for (const missing of [nodePath, chromiumPath]) {
   try {

@@ -21,7 +21,6 @@ const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile:
 
 async function newPage(options) {
   const context = await browser.newContext(options);
-  if (process.env.QUICK) context.setDefaultTimeout(6000);
   cleanups.getStore().push(() => context.close());
   return await context.newPage();
 }

@@ -33,12 +33,12 @@ export class Visit {
   complaints = [];
   requests = [];
 
-  static async open(browser, { origin, dark = false, width = 1280, height = 800, phone = false, proxy } = {}) {
+  static async open(browser, { origin, dark = false, width = 1280, height = 800, phone = false, proxy, timezone } = {}) {
     const visit = new Visit();
     visit.origin = origin;
     visit.context = await browser.newContext({
       viewport: { width, height }, colorScheme: dark ? "dark" : "light", reducedMotion: "no-preference",
-      hasTouch: phone, isMobile: phone, deviceScaleFactor: phone ? 2 : 1, ...(proxy && { proxy }),
+      hasTouch: phone, isMobile: phone, deviceScaleFactor: phone ? 2 : 1, ...(proxy && { proxy }), timezoneId: timezone,
     });
     visit.page = await visit.context.newPage();
     await visit.#watch();

@@ -35,6 +35,15 @@ export class Daemon {
     this.#settings = Object.entries({ "control.listen": `"${control}"`, ...settings }).flatMap(([key, value]) => ["-s", `${key}=${value}`]);
   }
 
+  /** Starts a new device with an invitation. */
+  static async joining(home, name, invitation) {
+    const listen = { "network.controller.listen.addr": '"::1"', "network.controller.listen.port": await reservePort("::1") };
+    const daemon = new Daemon(home, name, `127.0.0.1:${await reservePort("127.0.0.1")}`, listen);
+    await daemon.ask("join", invitation, "--no-run");
+    await daemon.start();
+    return daemon;
+  }
+
   get log() {
     return join(this.home, "profiles", this.name, "node.log");
   }

@@ -56,7 +56,7 @@ function NewInvitation({ replaced }: { replaced?: Member }): VNode {
   useLayoutEffect(() => void (made.value && box.current?.querySelector("button")?.focus()), [made.value]);
   const terms = issued.value?.find(({ id }) => id === made.value?.terms?.id) ?? made.value?.terms;
   if (made.value && terms?.state === "open") return <div ref={box} class="invitation"><Code invitation={{ ...made.value, terms }} /></div>;
-  if (terms?.state === "used") return <Muted>The invitation is {invitationFacts(terms)}.</Muted>;
+  if (terms?.state === "used") return <Muted>The invitation has been used.</Muted>;
   return (
     <Form name="invite" action="Create invitation" onInput={(data) => (isUnlimited.value = data.has("unlimited"))}
       send={async (data) => (made.value = await change("invitation", termsOf(data, replaced)))}>

@@ -2,7 +2,7 @@
 
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
-import { useId, useRef } from "preact/hooks";
+import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import { Refused } from "../api";
 import { read } from "../operations";
 import { lasting, Query, useQuery } from "../query";
@@ -98,6 +98,9 @@ interface PathProps {
 export function PathField({ name, label, hint, optional, files, proposal, onChange }: PathProps): VNode {
   const id = useId();
   const input = useRef<HTMLInputElement>(null);
+  const proposed = proposal !== undefined && home.value ? home.value + proposal : undefined;
+  // It may come when the user is about to type, and what is typed must then replace it.
+  useLayoutEffect(() => void (input.current?.matches(":focus") && input.current.value === proposed && input.current.select()), [proposed]);
   function pick(path: string): void {
     if (input.current) input.current.value = path;
     input.current?.focus();
@@ -114,8 +117,7 @@ export function PathField({ name, label, hint, optional, files, proposal, onChan
       <label for={id}>{label}</label>
       <div class="beside">
         <input ref={input} id={id} type="text" name={name} placeholder={hint} required={!optional} maxLength={4096} autocomplete="off"
-          spellcheck={false} defaultValue={proposal !== undefined && home.value ? home.value + proposal : undefined}
-          onChange={(event) => onChange?.(event.currentTarget.value.trim())} />
+          spellcheck={false} defaultValue={proposed} onChange={(event) => onChange?.(event.currentTarget.value.trim())} />
         <Button class="browse-button" onClick={browse}>Browse…</Button>
       </div>
     </div>

@@ -2,7 +2,7 @@
 
 import { read } from "../../operations";
 import type { FolderListing, ListedEntry, PastEntry } from "../../shapes";
-import { count, dotted, size } from "../../words";
+import { count, dotted, size, visible } from "../../words";
 import { sentences, silentLine } from "../words";
 
 /** A short first page fills the screen soon. */
@@ -25,7 +25,7 @@ export interface Listing {
   isLoading?: boolean;
 }
 
-/** A search can find a path both among the files and among the deleted ones. */
+/** A file that is deleted after it was selected is another entry. */
 export const keyOf = ({ era, relative }: Entry): string => `${era} ${relative}`;
 
 export const pathOf = ({ folder }: Asked, relative: string): string => (relative ? `${folder}/${relative}` : folder);
@@ -54,30 +54,36 @@ async function past(place: Asked): Promise<Listing> {
   };
 }
 
-async function present(place: Asked, stopped: AbortSignal, show: (part: Listing) => void): Promise<Listing> {
+async function present(place: Asked, stopped: AbortSignal, show?: (part: Listing) => void, ignored = false): Promise<Listing> {
   const { dir, order } = scopeOf(place);
   let entries: Entry[] = [];
   for (let after = ""; ;) {
-    const page = await read("folders/listing", { folder: place.folder, dir, ...order, ignored: true, after, limit: after ? PAGE : FIRST_PAGE });
+    const page = await read("folders/listing", { folder: place.folder, dir, ...order, ignored, ...(after ? { after, limit: PAGE } : { limit: FIRST_PAGE }) });
     entries = entries.concat(page.entries.map((entry) => Object.assign(entry, { era: "now" } as const)));
     const isCut = entries.length >= ENTRIES_MAX;
     const notes = [page.unasked.length > 0 && `${silentLine(page.unasked)} Files may be missing from this list.`, isCut && "There are more entries; use the search."];
     const listing = { entries, total: totalOf(page, place.search !== ""), note: notes.filter(Boolean).join(" ") };
     if (!page.next || isCut || stopped.aborted) return listing;
-    show({ ...listing, isLoading: true });
+    show?.({ ...listing, isLoading: true });
     after = page.next;
   }
 }
+
+const gapOf = (error: Error): Listing => ({ entries: [], total: "", note: `Ignored or deleted files may be missing: ${visible(error.message, 300)}.` });
 
 /** `show` gets the beginning of a long list. */
 export async function load(place: Asked, stopped: AbortSignal, show: (part: Listing) => void): Promise<Listing> {
   if (place.at || place.deleted) return past(place);
   const now = await present(place, stopped, show);
   if (!place.search || stopped.aborted) return now;
-  // Other devices are asked for their histories, which can take seconds.
+  // The disk is walked and other devices are asked for their histories, which can take seconds.
   show({ ...now, isLoading: true });
-  const gone = await past(place).catch((error: Error): Listing => ({ entries: [], total: "", note: `Deleted files were not searched: ${error.message}` }));
-  const existing = new Set(now.entries.map(({ relative }) => relative));
-  const deleted = gone.entries.filter(({ relative }) => !existing.has(relative));
-  return { entries: now.entries.concat(deleted), total: dotted(now.total, deleted.length > 0 && gone.total), note: now.note || gone.note };
+  const more = await Promise.all([present(place, stopped, undefined, true), past(place)].map((part) => part.catch(gapOf)));
+  const found = new Set(now.entries.map(({ relative }) => relative));
+  const [ignored = [], deleted = []] = more.map(({ entries }) => entries.filter(({ relative }) => !found.has(relative) && found.add(relative)));
+  return {
+    entries: now.entries.concat(ignored, deleted),
+    total: dotted(now.total, ignored.length > 0 && `${ignored.length} ignored`, deleted.length > 0 && `${deleted.length} deleted`),
+    note: now.note || more.map(({ note }) => note).join(" ").trim(),
+  };
 }

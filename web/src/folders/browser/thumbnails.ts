@@ -94,12 +94,11 @@ function loadMore(): void {
   }
 }
 
-/** A `picture` passes over a source whose type the browser cannot decode. */
-async function probe(type: string): Promise<boolean> {
+/** A `picture` passes over a source whose type the browser cannot decode, and then has none. */
+function probe(type: string): Promise<boolean> {
   const image = new Image();
-  document.createElement("picture").append(Object.assign(document.createElement("source"), { type, srcset: "/kith.svg#yes" }), image);
-  await new Promise((done) => Object.assign(image, { onload: done, onerror: done, src: "/kith.svg#no" }));
-  return image.currentSrc.endsWith("#yes");
+  document.createElement("picture").append(Object.assign(document.createElement("source"), { type, srcset: "/kith.svg" }), image);
+  return new Promise((answer) => Object.assign(image, { onload: () => answer(true), onerror: () => answer(false), src: "" }));
 }
 
 function canDecode(type: string): Promise<boolean> {

@@ -1,0 +1,62 @@
+// Times the views for scripts/bench.sh: node timings.mjs LINK FOLDER DIRECTORY PID IDLE_SECONDS.
+// Prints JSON with the seconds of each view, and the daemon's processor seconds for an idle tab.
+
+import { readdirSync, readFileSync } from "node:fs";
+import { setTimeout as pause } from "node:timers/promises";
+import { launch } from "./harness/browser.mjs";
+import { address } from "./harness/files.mjs";
+import { median } from "./harness/wait.mjs";
+
+const ROUNDS = 5;
+/** Lets the daemon finish the requests of the view before. */
+const REST_MS = 1500;
+const [link, folder, dir, pid, idleSeconds] = process.argv.slice(2);
+
+/** Each has its address, and what must be there. */
+const VIEWS = {
+  folders: ["#/folders", "[data-folder]"],
+  "files of a folder": [address("folders", { folder, dir }), "[data-entry]"],
+  devices: ["#/devices", "tr[data-peer]"],
+  messages: ["#/messages", "form[name=write-to]"],
+  files: ["#/files", "[name=share-path]"],
+  network: ["#/network", "[data-node]"],
+  settings: ["#/settings", ".setting"],
+  dashboard: ["#/", "#dash-changes li"],
+};
+
+/** The seconds from a change of the address to the end of the frame that shows the view. */
+const time = (page, view) => page.evaluate(([hash, selector]) => new Promise((done) => {
+  const begun = performance.now();
+  const look = () => (document.querySelector(selector)?.checkVisibility() ? setTimeout(() => done((performance.now() - begun) / 1000)) : requestAnimationFrame(look));
+  addEventListener("hashchange", () => requestAnimationFrame(look), { once: true });
+  location.hash = hash;
+}), view);
+
+const processorSeconds = () => readdirSync(`/proc/${pid}/task`).reduce((sum, task) => sum + Number.parseInt(readFileSync(`/proc/${pid}/task/${task}/schedstat`, "utf8")), 0) / 1e9;
+
+async function idle() {
+  await pause(REST_MS);
+  const before = processorSeconds();
+  await pause(idleSeconds * 1000);
+  return processorSeconds() - before;
+}
+
+const figures = { "idle, no tab": await idle() };
+const browser = await launch();
+try {
+  const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
+  await page.goto(link);
+  await page.waitForSelector("[data-summary]");
+  figures["idle tab"] = await idle();
+  const times = Object.fromEntries(Object.keys(VIEWS).map((name) => [name, []]));
+  for (let round = 0; round < ROUNDS; round += 1) {
+    for (const [name, view] of Object.entries(VIEWS)) {
+      times[name].push(await time(page, view));
+      await pause(REST_MS / ROUNDS);
+    }
+  }
+  for (const [name, all] of Object.entries(times)) figures[name] = median(all);
+} finally {
+  await browser.close();
+}
+console.log(JSON.stringify(figures));
