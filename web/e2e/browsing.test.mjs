@@ -90,7 +90,9 @@ test("the grid turns embedded thumbnails upright, falls back to the picture, and
   const ranges = [];
   page.on("request", (request) => request.url().includes("/content?") && ranges.push(`${/camera%2F(\w+)/.exec(request.url())[1]} ${request.headers().range.slice(6)}`));
   const redSide = (name) => entry(page, `2023/camera/${name}.jpg`).locator("canvas").evaluate((tile) => {
-    const { data } = tile.getContext("2d").getImageData(0, 0, tile.width, tile.width);
+    const pen = new OffscreenCanvas(tile.width, tile.width).getContext("2d");
+    pen.drawImage(tile, 0, 0);
+    const { data } = pen.getImageData(0, 0, tile.width, tile.width);
     const [left, right] = [0, tile.width - 1].map((x) => data[4 * x] > 128);
     return [["bottom", "right"], ["left", "top"]][Number(left)][Number(right)];
   });

@@ -1,13 +1,18 @@
 // Takes the screenshots in docs/images from five real daemons. KITH_NODE names the program.
 
 import { randomBytes } from "node:crypto";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { launch, Visit } from "./harness/browser.mjs";
 import { Five } from "./harness/daemons.mjs";
+import { address, write } from "./harness/files.mjs";
 
 const IMAGES = fileURLToPath(new URL("../../docs/images/", import.meta.url));
+const THEMES = ["light", "dark"];
+/** Changes that are further apart than 2 s get their own stops on the timeline. */
+const BURST_MS = 3000;
 const FOLDERS = { documents: ["budget.ods", "lease.pdf"], notes: ["todo.md"], photos: ["lake.jpg"] };
 
 async function addFolder(daemon, name, files) {
@@ -40,11 +45,35 @@ async function photograph(browser, { alice }, theme) {
   await visit.close();
 }
 
+/** It comes last, because it changes the folders. */
+async function photographTimeline(browser, { alice, home }) {
+  const folder = join(home, "documents");
+  const changes = [{ "taxes/2025.pdf": randomBytes(240_000), "taxes/2026.pdf": randomBytes(310_000) }, { "budget.ods": "overwritten" }];
+  for (const files of changes) {
+    await pause(BURST_MS);
+    write(join(home, "bob/documents"), files);
+    if (files === changes.at(-1)) rmSync(join(home, "bob/documents/taxes"), { recursive: true });
+    await alice.ask("folder", "wait", folder);
+  }
+  for (const theme of THEMES) {
+    const visit = await Visit.open(browser, { origin: alice.origin, dark: theme === "dark", height: 600 });
+    const { page } = visit;
+    await visit.enter(await alice.link());
+    await page.goto(`${alice.origin}/${address("folders", { folder, at: Date.now() })}`);
+    await page.waitForSelector('[name=stop]:not([max="0"])');
+    await page.click("[name=earlier]");
+    for (const name of ["taxes", "budget.ods"]) await page.check(`[data-entry="${name}"] input`);
+    await page.screenshot({ path: `${IMAGES}timeline-${theme}.png`, animations: "disabled" });
+    await visit.close();
+  }
+}
+
 const five = await Five.start();
 const browser = await launch();
 try {
   await fill(five);
-  for (const theme of ["light", "dark"]) await photograph(browser, five, theme);
+  for (const theme of THEMES) await photograph(browser, five, theme);
+  await photographTimeline(browser, five);
 } finally {
   await Promise.all([browser.close(), five.stop()]);
 }

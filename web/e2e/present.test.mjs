@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { before, test } from "node:test";
+import { test } from "node:test";
 import { Visit } from "./harness/browser.mjs";
 import { address, joined, write } from "./harness/files.mjs";
 import { suite } from "./harness/suite.mjs";
@@ -23,11 +23,11 @@ const pick = (all) => all[Math.floor(((state = (Math.imul(state, 1_664_525) + 1_
 let [docs, media, begun] = [];
 let serial = 0;
 
-before(async () => {
+test("alice has a synced folder, one on demand, and a conversation", async () => {
   docs = await joined(world.five, world.five.bob, "docs", { "file.txt": "first\n", "kept/file.txt": "kept\n" });
   media = await joined(world.five, world.five.carol, "media", { "film.txt": "film\n" }, "--on-demand");
   await world.five.bob.ask("push", "--to", "alice", "--msg", "hello", "--wait");
-  begun = Date.now();
+  assert.equal((await world.five.alice.json("folders")).folders.length, 2);
 });
 
 /** An action that undoes itself every second time. */
@@ -106,8 +106,8 @@ const look = (page) => page.evaluate(() => {
 
 /** Loads a scene anew, and returns what it shows once it is complete. */
 async function stage({ page, origin }, [where, , clicks = [], field, text = TYPED]) {
-  await page.goto(`${origin}/kith.svg`);
   await page.goto(`${origin}/${where()}`);
+  await page.reload();
   for (const selector of clicks) await page.click(selector);
   if (field) await page.fill(field, text);
   const looks = [];
@@ -137,6 +137,7 @@ for (const [name, scene] of Object.entries(SCENES)) {
     t.after(() => fresh.context.close());
     await fresh.enter(await five.alice.link());
     const [, needed, , field, text = TYPED] = scene;
+    begun = Date.now();
     const earlier = await stage(open, scene);
     const focus = await open.page.evaluateHandle(() => document.activeElement);
     const others = Object.keys(CHANGES).filter((other) => other !== needed);
