@@ -171,9 +171,9 @@ test("text, SVG and old versions are shown as text, and run nothing", world.page
 test("a typed path is looked up, and a file's status says why it is not synced", world.page({}, async (visit, t, five) => {
   const { page } = visit;
   const excluded = async () => (await five.alice.json("folder", "list")).folders[0].excluded ?? [];
-  async function submit(action, typed, shown) {
-    if (action === ".exclude") await page.click("[data-folder] .opener");
-    await page.click(`[data-folder] ${action}`);
+  async function exclude(typed, shown) {
+    await page.click("[data-folder] .opener");
+    await page.click("[data-folder] .exclude");
     await page.fill("dialog [name=path]", typed);
     await page.click("dialog [type=submit]");
     await page.waitForSelector(`dialog ${shown}`);
@@ -183,13 +183,10 @@ test("a typed path is looked up, and a file's status says why it is not synced",
   for (const name of ["<b>.env", "caf\u00e9.env"]) writeFileSync(mine(five, name), name);
   await five.alice.ask("folder", "wait", "photos", "--allow-only-here");
   await visit.tab("folders");
-  await page.click("[data-folder] > details > summary");
-  await submit(".versions", "cafe\u0301.env", 'li:has-text("Current version")');
-  await submit(".versions", "*.env", '.failure:has-text("2 paths match")');
-  await submit(".exclude", "*.key", '.failure:has-text("nothing was changed"):has-text(".kithignore")');
+  await exclude("*.key", '.failure:has-text("nothing was changed"):has-text(".kithignore")');
   assert.deepEqual(await excluded(), []);
-  await submit(".exclude", "*.env", '.warning:has-text(".kithignore") ~ :text("<b>.env is excluded")');
-  await submit(".exclude", "2024/JUNE", '.warning :text-matches("june")');
+  await exclude("*.env", '.warning:has-text(".kithignore") ~ :text("<b>.env is excluded")');
+  await exclude("2024/JUNE", '.warning :text-matches("june")');
   assert.deepEqual((await excluded()).toSorted(), ["2024/JUNE", "<b>.env", "caf\u00e9.env"]);
 
   await browse(visit, five);

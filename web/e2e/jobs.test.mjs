@@ -117,6 +117,7 @@ for (const [way, hands, screen] of [["keyboard", keyboard, SCREENS.desktop], ["p
     await until("one conflict is gone", async () => (await page.locator(".listing .resolve").count()) === 2);
     await use("[name=select-all]");
     await use("[name=resolve-selected]");
+    await page.waitForSelector('dialog h2:text-is("Resolve 2 conflicts")');
     await choose("dialog select", "The current files");
     await use("dialog [type=submit]");
     await page.waitForSelector('.toast:has-text("Resolved 2 conflicts")', { state: "attached" });
@@ -141,6 +142,12 @@ for (const [way, hands, screen] of [["keyboard", keyboard, SCREENS.desktop], ["p
     await use("[name=deleted]");
     await hasTexts(page.locator('.listing [data-kind=directory] .label'), ["old"]);
 
+    await use(entry("old", ".restore"));
+    await type("dialog [name=to]", `${mine}-copy`);
+    await use("dialog [name=restore]");
+    await until("the copy is there", () => readdirSync(`${mine}-copy`, { recursive: true }).some((path) => path.endsWith("deep/plan-b.txt")));
+    await close();
+
     await use("[name=timeline]");
     await page.waitForSelector(entry("new.txt"));
     await use("[name=earlier]");
@@ -157,6 +164,8 @@ for (const [way, hands, screen] of [["keyboard", keyboard, SCREENS.desktop], ["p
     await use("dialog [name=restore]");
     for (const [path, text] of Object.entries({ "plan.txt": "first", "old/deep/plan-b.txt": "b", "other.txt": "second", "new.txt": "new" })) await has(join(theirs, path), text);
     await use("dialog [name=undo]");
+    await page.waitForSelector('dialog + dialog :text("Would restore 1 file")');
+    await use("dialog + dialog [name=restore]");
     await has(join(mine, "plan.txt"), "second");
   });
 

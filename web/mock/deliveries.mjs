@@ -5,7 +5,7 @@ import { parsed } from "./world.mjs";
 export function deliveries(world, who) {
   const of = (letter, id, at_ms, state) => (who && id !== who ? [] : parsed(letter.text ?? "").files).map(({ ticket, file_id, bytes }) => {
     const label = world.nodes.get(id)?.label ?? "";
-    const name = world.files.get(file_id)?.name ?? file_id.slice(0, 8);
+    const name = world.files.get(file_id)?.name ?? letter.text.split("\n")[0];
     const why = state === "waiting" && letter.to ? `${label} has not downloaded the file yet` : "";
     return { with: id, label, online: true, message: letter.id, at_ms, file_id, name, bytes, bytes_done: state === "received" ? bytes : 0, state, why, held: false, arriving: false, superseded: false, refused: false, ticket: letter.to ? null : ticket };
   });

@@ -72,12 +72,7 @@ export async function send(path: string, init: RequestInit = {}): Promise<Respon
 }
 
 async function read<T>(answer: Response): Promise<T> {
-  let body: any = null;
-  try {
-    body = await answer.json();
-  } catch {
-    body = null;
-  }
+  const body = await answer.json().catch(() => null);
   // Some answers are only a status.
   if (answer.ok) return body as T;
   throw new Refused(

@@ -91,6 +91,7 @@ export function reduce(before: State, events: readonly Event[]): State {
     const row = (typeof data === "object" && data !== null ? data : {}) as Record<string, any>;
     switch (name) {
       case "connected":
+        if (next.stream === "lost" && next.whole) say("Connected to kith again", false, "stream");
         next.stream = "live";
         next.trouble = "";
         next.told = new Set();
@@ -99,7 +100,7 @@ export function reduce(before: State, events: readonly Event[]): State {
         if (next.whole) next.letterNews += 1;
         return;
       case "lost":
-        if (next.stream === "live") say("Lost the connection to kith", true);
+        if (next.stream === "live") say("Lost the connection to kith", true, "stream");
         next.stream = "lost";
         next.trouble = String(row.why ?? "");
         next.told = null;
@@ -170,7 +171,7 @@ export function reduce(before: State, events: readonly Event[]): State {
     const isNews = old ? old.phase !== row.phase : next.whole && !next.told && row.kind === "get";
     if (!isNews) return;
     const name = nameOf({ id: row.file_id ?? "", label: row.name });
-    if (row.phase === "done") say(row.kind === "get" ? `Downloaded ${name} to ${visible(row.path, 200)}` : `${name} is ready to download`);
+    if (row.phase === "done") say(row.kind === "get" ? `Downloaded ${name} to ${visible(row.path, 200)}` : `${name} is ready for other devices`);
     if (row.phase === "failed") say(`The transfer of ${name || visible(row.path, 200)} failed`, true);
   }
 

@@ -1,6 +1,7 @@
 // Reads the event stream with fetch, because EventSource cannot send the page key. Reconnects
 // automatically.
 
+import { createParser } from "eventsource-parser";
 import { isOver, send } from "./api";
 import type { Event } from "./store";
 
@@ -9,45 +10,7 @@ const WAIT_MOST_MS = 10_000;
 /** A stream without data for this long is dead, since the daemon sends its status every 2 seconds. */
 const SILENCE_MS = 15_000;
 /** Longest valid event. */
-const LINE_MAX = 4 << 20;
-
-/** Splits the stream into events. */
-export class Parser {
-  #rest = "";
-  #name = "";
-  #data: string[] = [];
-
-  constructor(readonly emit: (event: Event) => void) {}
-
-  /** Adds text. Throws if it is no event stream. */
-  take(text: string): void {
-    const lines = (this.#rest + text).split(/\r\n|\n|\r(?!$)/);
-    this.#rest = lines.pop() ?? "";
-    if (this.#rest.length > LINE_MAX) throw new Error("event line too long");
-    for (const line of lines) this.#line(line);
-  }
-
-  #line(line: string): void {
-    if (line === "") return this.#end();
-    const colon = line.indexOf(":");
-    const field = colon < 0 ? line : line.slice(0, colon);
-    const value = colon < 0 ? "" : line.slice(colon + 1).replace(/^ /, "");
-    if (field === "event") this.#name = value;
-    else if (field === "data") this.#data.push(value);
-  }
-
-  #end(): void {
-    const [name, data] = [this.#name, this.#data.join("\n")];
-    this.#name = "";
-    this.#data = [];
-    if (!name || !data) return;
-    try {
-      this.emit({ name, data: JSON.parse(data) });
-    } catch {
-      // Ignores events that are not JSON.
-    }
-  }
-}
+const EVENT_MAX = 4 << 20;
 
 /** Waits for a time, or until aborted. */
 const sleep = (ms: number, over: AbortSignal): Promise<void> =>
@@ -98,14 +61,14 @@ async function once(push: (event: Event) => void, left: AbortSignal): Promise<st
       return String(body?.error?.why ?? `kith returned HTTP ${answer.status}`);
     }
     push({ name: "connected", data: {} });
-    const parser = new Parser(push);
+    const parser = createParser({ maxBufferSize: EVENT_MAX, onEvent: ({ event = "", data }) => push({ name: event, data: JSON.parse(data) }) });
     const decoder = new TextDecoder();
     const reader = answer.body.getReader();
     for (;;) {
       const { done, value } = await reader.read();
       if (done) return "kith closed the connection";
       heard();
-      parser.take(decoder.decode(value, { stream: true }));
+      parser.feed(decoder.decode(value, { stream: true }));
     }
   } catch {
     return stop.signal.aborted ? "connection timed out" : "kith is not running";

@@ -32,6 +32,6 @@ it("selects one entry if the start of the range has left the list", () => {
 
 it("has a stop before each burst of changes, and after the burst before it", () => {
   const moments = momentsOf([30_000, 12_001, 10_000, 9000, 31_000].map((at) => ({ at_ms: at }) as FolderChange));
-  expect(moments.map(({ atMs, next }) => [atMs, next.length])).toEqual([[8000, 2], [11_001, 1], [29_000, 2]]);
+  expect(moments.map(({ atMs, next }) => [atMs, next.length])).toEqual([[-51_000, 2], [11_001, 1], [21_001, 2]]);
   expect([0, 8000, 11_001, 20_000, 40_000].map((at) => stopOf(moments, at))).toEqual([0, 0, 1, 2, 3]);
 });

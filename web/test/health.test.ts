@@ -94,7 +94,7 @@ it("tells a full disk from an unknown one", () => {
 
 it("says how many copies a folder has, and when it was backed up", () => {
   const cases = [SAFETY, { ...SAFETY, copies: 0, has_backup: true }, { ...SAFETY, has_backup: true, backup_ms: NOW - 2 * HOUR }];
-  expect(cases.map((safety) => copiesLine(safety, NOW)))
+  expect(cases.map((safety) => copiesLine({ safety, members: [] }, NOW)))
     .toEqual(["2 complete copies · no backup", "no confirmed copy · no complete backup yet", "2 complete copies · last backup 2 h ago"]);
 });
 

@@ -815,9 +815,11 @@ const tests = {
     await folder.locator("> details > summary").click();
     await folder.locator(".changes").click();
     await page.click("dialog .versions");
-    assert.deepEqual(await restored(page.locator("dialog .restore")), { path: "/home/alice/thesis/chapter 1.tex", id: "0000000000000001" });
+    await restored(page.locator("dialog .restore"));
+    await page.waitForSelector('dialog :text("Would restore 1 file")');
+    assert.partialDeepStrictEqual(await restored(page.locator("dialog [name=restore]")), { path: "/home/alice/thesis/chapter 1.tex", id: "0000000000000001" });
     await page.waitForSelector("dialog [name=undo]");
-    await page.keyboard.press("Escape");
+    for (let open = 3; open > 0; open -= 1) await page.keyboard.press("Escape");
     await folder.locator(".wait").click();
     await page.waitForSelector('dialog :text("lacks up to 41 changes")');
     await page.keyboard.press("Escape");
@@ -840,7 +842,7 @@ const tests = {
     await page.click('.conversation:has-text("bob")');
     assert.match(await page.locator("[data-shared-folder]").textContent(), /Shared folderrecipesJoin/);
     await page.click("[data-shared-folder] button");
-    await page.waitForFunction(() => document.querySelector("dialog [name=path]").value === "/home/alice/recipes");
+    await page.waitForFunction(() => document.querySelector("dialog [name=path]")?.value === "/home/alice/recipes");
     await page.click("dialog [type=submit]");
     await page.click("#tab-folders");
     await page.waitForSelector('[data-folder="/home/alice/recipes"]');

@@ -77,10 +77,13 @@ pub struct PastEntry {
     /// The media type of a file that a browser may show inline; null for all others.
     #[cfg_attr(test, schema(required))]
     pub media_type: Option<String>,
+    /// Whether an older version stands in for it, or for a file below it, because no history
+    /// within reach has the exact one.
+    pub approximate: bool,
 }
 
-impl From<Item> for PastEntry {
-    fn from(item: Item) -> PastEntry {
+impl PastEntry {
+    fn of(item: &Item, past: &Past) -> PastEntry {
         let content = item.content();
         PastEntry {
             kind: kind_of(item.shape),
@@ -89,6 +92,7 @@ impl From<Item> for PastEntry {
             modified_ms: item.extent.modified_ns.div_euclid(1_000_000),
             content: content.map(content_id),
             media_type: content.and(media_type(&item.path)).map(str::to_owned),
+            approximate: past.is_approximate(&item.path),
             relative: item.path.to_string(),
         }
     }
@@ -108,13 +112,13 @@ async fn folder_past(
     let past = context.ask_patiently(PastWanted { path: absolute(&path)?, query }).await?;
     let past = past.map_err(|why| Failure::refused(&format!("cannot list {path}"), why))?;
     let (unasked, undated) = (labels.all(past.unasked.clone()), labels.all(past.undated.clone()));
-    let mut all = doubts(at_ms.is_some(), past.approximate, &unasked, &undated);
+    let mut all = doubts(at_ms.is_some(), past.approximate.len() as u64, &unasked, &undated);
     all.extend(gaps(&past));
     answer(PastListing {
         files: past.total.files,
         bytes: past.total.bytes,
         doubts: all,
-        entries: past.items.into_iter().map(PastEntry::from).collect(),
+        entries: past.items.iter().map(|item| PastEntry::of(item, &past)).collect(),
     })
 }
 

@@ -21,7 +21,7 @@ use crate::base::failure::Failure;
 use crate::base::operation::operations;
 
 operations! {
-    /// Syncs a path that is excluded, withheld or on demand
+    /// Syncs a path that is excluded, private or on demand
     ///
     /// The path may be below an excluded one. The folder itself ends all exclusions, and
     /// syncing on demand.

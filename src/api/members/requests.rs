@@ -103,7 +103,7 @@ pub struct AskInvitation {
     /// The newcomer's name, in place of its label.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// The name or id of a machine whose name, role, folders, grants and forwards pass to the
+    /// The name or id of a machine whose name, role, folders, ports and forwards pass to the
     /// newcomer. Its key is removed then, unless it is this node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replace: Option<String>,

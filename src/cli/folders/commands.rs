@@ -233,7 +233,7 @@ pub enum FolderCommand {
         #[arg(long)]
         free: bool,
     },
-    /// Sync paths that are excluded, withheld or on demand
+    /// Sync paths that are excluded, private or on demand
     Include(SomePaths),
     /// Return paths, or a folder, to on demand: remove the local files that another device has
     Free(SomePaths),

@@ -49,7 +49,7 @@ function FolderRow({ folder }: { folder: Folder }): VNode {
       {folder.paused && <Button class="small resume" onClick={() => withFolders(({ resume }) => resume(folder))}>Resume</Button>}
       <Pill {...verdict} />
       <div class="backup">
-        <p class="numbers safety">{dotted(copiesLine(folder.safety), onlyHereLine(folder.safety))}</p>
+        <p class="numbers safety">{dotted(copiesLine(folder), onlyHereLine(folder.safety))}</p>
         {!folder.safety.has_backup && <Button class="small back-up" onClick={() => withFolders(({ backUp }) => backUp(folder))}>Back up…</Button>}
       </div>
       <Bar percent={progressOf(folder)} label={name} />

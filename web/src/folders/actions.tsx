@@ -12,8 +12,8 @@ import { Loaded } from "../ui/failure";
 import { Check, Field, FormDialog, textIn } from "../ui/form";
 import { attempt, said } from "../ui/toast";
 import { count, size, visible } from "../words";
-import { openHistory } from "./history";
 import { include } from "./paths";
+import { openRestore } from "./restoring";
 import { folderName, sentences } from "./words";
 
 export type Action = (folder: Folder) => unknown;
@@ -110,7 +110,7 @@ export const checkSync: Action = (folder) =>
 /** Runs a fix that the daemon has proposed. */
 export function applyFix(folder: Folder, { action, path, at_ms: atMs, removed }: FolderFix): unknown {
   if (action === "include") return include(path ?? "");
-  if (action === "restore") return openHistory(folder, { atMs: atMs ?? undefined, removed });
+  if (action === "restore") return openRestore({ root: folder.path, paths: [folder.path], name: folderName(folder), atMs, removed });
   if (action === "keep_removed" || action === "discard_removed") return settleRemoved(folder, action);
   return { confirm, revert, move, dismiss, purge, resume, on_replica: null, command: null, other: null }[action]?.(folder);
 }

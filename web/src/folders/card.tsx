@@ -102,7 +102,7 @@ export function FolderCard({ folder }: Props): VNode {
         {dotted(extentOf(folder), others && `with ${others}`, !!changed && `changed ${ago(changed)} ago`, folder.receive_only && "receive only")}
       </p>
       <div class="safety">
-        <p>{copiesLine(safety)}</p>
+        <p>{copiesLine(folder)}</p>
         {safety.only_here > 0 && (
           <Fold summary={onlyHereLine(safety)} open={isOpen}>
             <ul class="sources">{onlyHerePaths(safety).map((file) => <li key={file} class="peer">{file}</li>)}</ul>

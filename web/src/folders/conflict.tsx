@@ -2,19 +2,21 @@
 
 import type { VNode } from "preact";
 import { Refused } from "../api";
+import { filesOf } from "../data";
 import { change, useRead } from "../query";
 import type { FoundFile, Keep } from "../shapes";
-import { open, report, Sheet, useClose } from "../ui/dialog";
-import { Alert, Failure, Loaded } from "../ui/failure";
+import { open, Sheet, useClose } from "../ui/dialog";
+import { Alert, Loaded } from "../ui/failure";
 import { type Choices, FormDialog, Select } from "../ui/form";
 import { Button, More, Muted } from "../ui/parts";
 import { useTask } from "../ui/task";
 import { said } from "../ui/toast";
 import { count, size, time, visible } from "../words";
 import { Difference } from "./difference";
+import { Row } from "./restoring";
 import { pathBelow } from "./words";
 
-const FAILURES_MAX = 20;
+const LISTED_MAX = 50;
 const SAFETY = "Whatever you discard is kept in the history. Merging two texts keeps the changes of both, also lines that both added at one place.";
 const KEEPS: Choices = [["", "Choose"], ["current", "The current files"], ["copy", "The conflict copies"], ["both", "Both: merge texts"]];
 
@@ -55,18 +57,29 @@ function Conflict({ root, copy }: { root: string; copy: string }): VNode {
 /** `copy` is the absolute path of the conflict copy. */
 export const openConflict = (root: string, copy: string): void => open(<Conflict root={root} copy={copy} />);
 
-/** Resolves the conflicts at and below these paths. */
-export function resolveAll(paths: string[], name: string): void {
-  async function send(data: FormData): Promise<void> {
-    const { resolved, failed } = await change("folders/resolve-all", { paths, keep: data.get("keep") as Keep });
-    const words = `Resolved ${count(resolved.length, "conflict")}`;
-    if (failed.length === 0) return said(words);
-    const failures = failed.slice(0, FAILURES_MAX).map((problem) => <Failure key={problem.what} error={new Refused(problem)} />);
-    report(words, "", Promise.resolve([failures, <More key="more" all={failed.length} shown={FAILURES_MAX} remedy="their conflicts remain" />]));
-  }
-  open(
-    <FormDialog title={`Resolve the conflicts of ${name}`} name="resolve all" words={SAFETY} action="Resolve" send={send}>
+async function resolveBelow(paths: string[], keep: Keep): Promise<void> {
+  const { resolved, failed } = await change("folders/resolve-all", { paths, keep });
+  said(`Resolved ${count(resolved.length, "conflict")}`);
+  if (failed[0]) throw new Refused(failed[0]);
+}
+
+/** The list shows what is left, also after a failure. */
+function Conflicts({ root, paths }: { root: string; paths: string[] }): VNode {
+  const leftovers = useRead("folders/leftovers", { folder: root }, filesOf(root));
+  const all = leftovers.value?.conflicts.filter(({ lost }) => paths.some((path) => `${lost.path}/`.startsWith(`${path}/`))) ?? [];
+  return (
+    <FormDialog title={`Resolve ${count(all.length, "conflict")}`} name="resolve all" words={SAFETY} action="Resolve" disabled={all.length === 0}
+      send={(data) => resolveBelow(all.map(({ lost }) => lost.path), data.get("keep") as Keep)}>
       <Select name="keep" label="Keep" required choices={KEEPS} />
-    </FormDialog>,
+      <Alert error={leftovers.error} />
+      <ul class="history">
+        {all.slice(0, LISTED_MAX).map(({ lost, stayed }) =>
+          <Row key={lost.path} path={pathBelow(root, (stayed ?? lost).path)} about={`current: ${about(stayed)}; copy: ${about(lost)}`} />)}
+      </ul>
+      <More all={all.length} shown={LISTED_MAX} remedy="they are resolved alike" />
+    </FormDialog>
   );
 }
+
+/** Resolves the conflicts at and below these paths. */
+export const resolveAll = (root: string, paths: string[]): void => open(<Conflicts root={root} paths={paths} />);

@@ -12,9 +12,9 @@ import { attempt, copy } from "../ui/toast";
 import { capitalized, count, size, time, visible } from "../words";
 import { checkSync, rescan } from "./actions";
 import { openConflict, resolveAll } from "./conflict";
-import { openHistory, openLog } from "./history";
+import { openLog } from "./history";
 import { include } from "./paths";
-import { folderName, isIdle, isSettled, memberLine, pathBelow } from "./words";
+import { isIdle, isSettled, memberLine, pathBelow } from "./words";
 
 /** Most conflicts and old versions that a card lists. The file browser has the others. */
 const LISTED_MAX = 20;
@@ -33,7 +33,7 @@ const Side = ({ words, root, file }: { words: string; root: string; file: FoundF
 const Conflicts = ({ folder, all }: { folder: Folder; all: Leftovers["conflicts"] }): VNode => (
   <>
     <Muted>These files were changed on two devices at once. The newer version kept the name.</Muted>
-    {all.length > 1 && <div><Button class="small resolve-all" onClick={() => resolveAll([folder.path], folderName(folder))}>Resolve all…</Button></div>}
+    {all.length > 1 && <div><Button class="small resolve-all" onClick={() => resolveAll(folder.path, [folder.path])}>Resolve all…</Button></div>}
     {all.slice(0, LISTED_MAX).map(({ lost, stayed }) => (
       <ul key={lost.path} class="conflict" data-conflict={lost.path}>
         {stayed && <Side words="Current" root={folder.path} file={stayed} />}
@@ -63,7 +63,7 @@ const Kept = ({ folder }: { folder: Folder }): VNode => (
         <>
           {conflicts.length > 0 && <Conflicts folder={folder} all={conflicts} />}
           <Muted>
-            What you change or delete here goes to the history of the other devices that have it. “Deleted files” and “Restore…” look there too.
+            What you change or delete here goes to the history of the other devices that have it. “Deleted files” and “Timeline” look there too.
           </Muted>
           {trash.length > 0 && <Muted>Old versions on this device:</Muted>}
           <ul class="trash">{trash.slice(0, LISTED_MAX).map((file) => <OldVersion key={`${file.id} ${file.path}`} root={folder.path} file={file} />)}</ul>
@@ -104,7 +104,6 @@ export const Details = ({ folder }: { folder: Folder }): VNode => (
     <div class="buttons">
       <Button class="small deleted" onClick={() => go("folders", { folder: folder.path, deleted: "1" })}>Deleted files</Button>
       <Button class="small timeline" onClick={() => go("folders", { folder: folder.path, at: `${Date.now()}` })}>Timeline</Button>
-      <Button class="small versions" onClick={() => openHistory(folder, {})}>Restore…</Button>
       <Button class="small changes" onClick={() => openLog(folder)}>Recent changes…</Button>
     </div>
     <Kept folder={folder} />

@@ -18,9 +18,9 @@ const TEXT_MAX = 1000;
 const paragraphs = (lines: readonly string[]): VNode[] => lines.map((line) => <p key={line} class="peer">{visible(line, TEXT_MAX)}</p>);
 
 /** The paths that a typed one means. A plain path without a match means itself. */
-export async function lookUp(folder: Folder, typed: string, deleted = false): Promise<{ paths: string[]; note: string }> {
+async function lookUp(folder: Folder, typed: string): Promise<{ paths: string[]; note: string }> {
   const path = pathIn(folder.path, typed);
-  const found = path === folder.path ? undefined : (await call("folders/lookup", { paths: [path], deleted })).paths[0];
+  const found = path === folder.path ? undefined : (await call("folders/lookup", { paths: [path] })).paths[0];
   const note = found?.note ?? "";
   if (found?.matches.length) return { paths: found.matches, note };
   if (found?.is_pattern) throw refusal("No match, so nothing was changed", note);

@@ -5,7 +5,8 @@ import type { VNode } from "preact";
 import { filesOf } from "../data";
 import { call } from "../operations";
 import { change, useQuery } from "../query";
-import type { AskRestore, AskRestoreAll, Folder, Restored } from "../shapes";
+import type { AskRestore, AskRestoreAll, Restored } from "../shapes";
+import { PathField } from "../ui/browse";
 import { open, Sheet } from "../ui/dialog";
 import { Alert, Loaded } from "../ui/failure";
 import { Button, Muted, type Parent } from "../ui/parts";
@@ -14,7 +15,7 @@ import { dayAndTime, visible } from "../words";
 import { restoreLine, versionLine } from "./words";
 
 export const PATH_MAX = 300;
-export const NOTHING_IS_LOST = "Restoring deletes nothing: replaced files are kept in the history.";
+const NOTHING_IS_LOST = "Restoring deletes nothing: replaced files are kept in the history.";
 
 type Ask = AskRestore | AskRestoreAll;
 
@@ -23,79 +24,55 @@ const request = (send: typeof call, ask: Ask): Promise<Restored> => ("paths" in 
 export const Row = ({ path, about, children }: { path: string; about: string } & Parent): VNode =>
   <li><span class="peer">{visible(path, PATH_MAX)}</span><span class="muted">{about}</span>{children}</li>;
 
-interface ReportProps extends Parent {
-  report: Restored;
-  isPlan: boolean;
-  /** Opens the versions of a path in the folder. */
-  onVersions?: ((path: string) => void) | undefined;
-}
-
-const Report = ({ report, isPlan, onVersions, children }: ReportProps): VNode => (
+const Report = ({ report, isPlan }: { report: Restored; isPlan: boolean }): VNode => (
   <>
     <p>{restoreLine(report, isPlan)}</p>
-    {children}
     <ul class="history">
       {report.failures.map(({ path, why }) => <Row key={path} path={path} about={`failed: ${visible(why, PATH_MAX)}`} />)}
-      {report.edited_paths.map((path) => (
-        <Row key={`edited ${path}`} path={path} about="edited since, so it may still contain the change">
-          {onVersions && <Button class="small versions" onClick={() => onVersions(path)}>Versions…</Button>}
-        </Row>
-      ))}
+      {report.edited_paths.map((path) => <Row key={`edited ${path}`} path={path} about="edited since, so it may still contain the change" />)}
       {report.deleted_paths.map((path) => <Row key={`added ${path}`} path={path} about="added by a removed device" />)}
       {report.files.map((file) => <Row key={`file ${file.path}`} path={file.path} about={versionLine(file)} />)}
     </ul>
   </>
 );
 
-export function Plan({ folder, ask, onVersions }: { folder: string; ask: Ask } & Pick<ReportProps, "onVersions">): VNode {
-  const plan = useQuery(ask, () => request(call, { ...ask, dry_run: true }), filesOf(folder));
-  return <Loaded query={plan}>{(report) => <Report report={report} isPlan onVersions={onVersions} />}</Loaded>;
+interface Props {
+  /** The folder's path. */
+  root: string;
+  /** What is restored: absolute paths, and their description. */
+  paths: string[];
+  name: string;
+  /** Without a time, it restores the deleted files. */
+  atMs?: number | null | undefined;
+  /** The version of one file, in place of a time. */
+  id?: string;
+  /** Undoes what removed devices have changed instead. */
+  removed?: boolean | undefined;
 }
 
-interface Restoring {
-  isBusy: boolean;
-  /** The state or the result of the last restore; null before the first. */
-  outcome: VNode | null;
-  run: (ask: () => Ask | Promise<Ask>) => void;
-  forget: () => void;
-}
-
-export function useRestoring(onVersions?: ReportProps["onVersions"]): Restoring {
+function Restore({ root, paths, name, atMs = null, id, removed = false }: Props): VNode {
   const task = useTask();
-  const outcome = useSignal<VNode | null>(null);
-  async function restore(ask: Ask): Promise<void> {
-    const report = await request(change, ask);
-    const undo = (): void => run(() => ({ ...("paths" in ask ? { paths: ask.paths } : { path: ask.path }), at_ms: report.undo_ms ?? null }));
-    outcome.value = (
-      <Report report={report} isPlan={false} onVersions={onVersions}>
-        {!!report.undo_ms && <Button name="undo" class="small" onClick={undo}>Undo</Button>}
-      </Report>
-    );
-  }
-  function run(ask: () => Ask | Promise<Ask>): void {
-    void task.run(async () => {
-      outcome.value = <Muted>Restoring…</Muted>;
-      try {
-        await restore(await ask());
-      } catch (error) {
-        outcome.value = <Alert error={error} />;
-      }
-    });
-  }
-  return { isBusy: task.isBusy, outcome: outcome.value, run, forget: () => void (outcome.value = null) };
-}
-
-function RestoreAll({ folder, name, ask }: { folder: Folder; name: string; ask: AskRestoreAll }): VNode {
-  const { outcome, run } = useRestoring();
-  const title = `Restore ${name}${ask.at_ms ? ` as of ${dayAndTime(Number(ask.at_ms))}` : ""}`;
+  const done = useSignal<Restored | null>(null);
+  const to = useSignal("");
+  const ask: Ask = paths.length > 1 ? { paths, at_ms: atMs } : { path: paths[0] ?? root, at_ms: atMs, id: id ?? null, removed, to: to.value || null };
+  const plan = useQuery(ask, () => request(call, { ...ask, dry_run: true }), filesOf(root));
+  const restore = (): unknown => task.run(async () => (done.value = await request(change, ask)));
+  // It gets a plan like any restore, because the files may have been changed since.
+  const undo = (): void => openRestore({ root, paths, name: "the replaced files", atMs: done.value?.undo_ms });
   return (
-    <Sheet title={title} style="wide" buttons={!outcome && <Button name="restore" class="primary restore" onClick={() => run(() => ask)}>Restore</Button>}>
-      <Muted>{NOTHING_IS_LOST}</Muted>
-      <div class="result" role="status">{outcome ?? <Plan folder={folder.path} ask={ask} />}</div>
+    <Sheet title={`Restore ${name}${atMs ? ` as of ${dayAndTime(atMs)}` : ""}`} style="wide">
+      <Muted>{removed ? "This undoes what removed devices changed after their removal. Their versions are kept in the history." : NOTHING_IS_LOST}</Muted>
+      {paths.length === 1 && <PathField name="to" label="Restore into another directory (optional)" hint="~/restored" optional onChange={(typed) => (to.value = typed)} />}
+      <div class="filters">
+        <Button name="restore" class="primary" onClick={restore}>{task.isBusy ? "Restoring…" : "Restore"}</Button>
+        {!!done.value?.undo_ms && <Button name="undo" onClick={undo}>Undo…</Button>}
+      </div>
+      <Alert error={task.error} />
+      <div class="result" role="status">
+        <Loaded query={done.value ? { value: done.value } : plan}>{(report) => <Report report={report} isPlan={!done.value} />}</Loaded>
+      </div>
     </Sheet>
   );
 }
 
-/** Restores these paths as they were at a time. Without one, it restores their deleted files. */
-export const restoreAll = (folder: Folder, paths: string[], name: string, atMs: number | null): void =>
-  open(<RestoreAll folder={folder} name={name} ask={{ paths, at_ms: atMs }} />);
+export const openRestore = (props: Props): void => open(<Restore {...props} />);

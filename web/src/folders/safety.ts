@@ -1,13 +1,14 @@
 // Texts about what a folder would lose if this device died now.
 
 import { present } from "../clock";
-import type { FolderSafety } from "../shapes";
+import type { Folder, FolderSafety } from "../shapes";
 import { ago, count, visible } from "../words";
 
-export function copiesLine(safety: FolderSafety, now = present()): string {
+export function copiesLine({ safety, members }: Pick<Folder, "safety" | "members">, now = present()): string {
   const backup = safety.backup_ms ? `last backup ${ago(safety.backup_ms, now)} ago` : "no complete backup yet";
   const copies = safety.copies ? count(safety.copies, "complete copy", "complete copies") : "no confirmed copy";
-  return `${copies} · ${safety.has_backup ? backup : "no backup"}`;
+  const none = members.some(({ replica }) => replica?.disk?.same_disk) ? "a backup only on the same disk" : "no backup";
+  return `${copies} · ${safety.has_backup ? backup : none}`;
 }
 
 export function onlyHereLine(safety: FolderSafety, now = present()): string {

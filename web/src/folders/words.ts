@@ -52,9 +52,9 @@ export function pathIn(root: string, typed: string): string {
 export const storageFacts = ({ bytes, max_bytes: max, keep_s: keep }: Pick<ReplicaDetails, "bytes" | "max_bytes" | "keep_s">): (string | false)[] =>
   [typeof bytes === "number" && size(bytes), !!max && `quota ${size(max)}`, !!keep && `keeps ${withUnit(String(keep), "seconds")}`];
 
-/** Whether a member is online and known to have every change. */
-export const isSettled = ({ presence, backlog, failing, differing, copy }: MemberProgress): boolean =>
-  presence === "online" && backlog === 0 && failing + differing === 0 && copy.state === "complete";
+/** Whether a member is online, and known to have a second copy of every change. */
+export const isSettled = ({ presence, backlog, failing, differing, copy, replica }: MemberProgress): boolean =>
+  presence === "online" && backlog === 0 && failing + differing === 0 && copy.state === "complete" && !replica?.disk?.same_disk;
 
 /** A member with its presence, backlog and last contact. */
 export function memberLine(member: MemberProgress, now = present()): string {
@@ -68,7 +68,7 @@ export function memberLine(member: MemberProgress, now = present()): string {
     typeof backlog !== "number" ? "backlog unknown" : backlog === 0 ? settled : `lacks ${outdated ? "up to " : ""}${count(backlog, "change")}`,
     member.failing > 0 && `cannot apply ${count(member.failing, "change")}`,
     member.differing > 0 && count(member.differing, "unpublished local change"),
-    member.partial && "ignores or excludes some paths",
+    member.partial && "keeps only some paths",
     outdated && (contact ? `last contact ${ago(contact, now)} ago` : "never connected"),
     !member.writer && !replica && "read-only",
     ...(replica ? [...storageFacts(replica), replica.verified_ms ? `verified ${ago(replica.verified_ms, now)} ago` : "not verified yet"] : []),

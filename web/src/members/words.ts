@@ -10,7 +10,7 @@ const NAMES_MAX = 20;
 export const LIST_STATES: Partial<Record<ListState, string>> = {
   confirmed: "enforces the list",
   pending: "updating",
-  offline: "updates when it returns",
+  offline: "gets the member list when it returns",
   "not-accepted": "list not accepted",
 };
 

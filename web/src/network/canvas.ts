@@ -27,7 +27,7 @@ export class CanvasDrawing implements Drawing {
     this.#ground.drop();
   }
 
-  draw(scene: Scene, _rows: boolean): void {
+  draw(scene: Scene): void {
     this.#paint ??= paintOf(this.element.parentElement ?? document.body);
     const paint = this.#paint;
     const ratio = Math.min(window.devicePixelRatio || 1, 2);
@@ -102,11 +102,11 @@ export class CanvasDrawing implements Drawing {
     c.globalAlpha = scene.found ? 0.35 : 1;
     discs(plain.dead, paint.back, paint.dead, true);
     discs(plain.other, paint.node, paint.suspect);
-    discs(plain.alive, paint.node, paint.nodeLine);
+    discs(plain.alive, paint.node, paint["node-line"]);
     c.globalAlpha = 1;
     for (const node of special) {
       const { id } = node.row;
-      if (node.self) discs([node], paint.me, paint.nodeLine);
+      if (node.self) discs([node], paint.me, paint["node-line"]);
       else discs([node], node.dead ? paint.back : paint.node, paint.text, node.dead);
       const [sx, sy] = at(node);
       c.beginPath();

@@ -19,43 +19,14 @@ export function stepOf(rtt_us: number): number {
   return step < 0 ? BOUNDS.length : step;
 }
 
+const COLOURS = ["back", "text", "muted", "node", "node-line", "me", "suspect", "dead", "accent", "found"] as const;
+
 /** The colours of the current theme for the canvas, which cannot use style sheets. */
-export interface Paint {
-  rtt: string[];
-  back: string;
-  text: string;
-  muted: string;
-  node: string;
-  nodeLine: string;
-  me: string;
-  meText: string;
-  suspect: string;
-  dead: string;
-  accent: string;
-  found: string;
-}
+export type Paint = Record<(typeof COLOURS)[number], string> & { rtt: string[] };
 
 export function paintOf(element: HTMLElement): Paint {
-  const probe = document.createElement("span");
-  element.append(probe);
-  const colour = (name: string): string => {
-    probe.style.color = `var(--${name})`;
-    return getComputedStyle(probe).color;
-  };
-  const paint = {
-    rtt: STEPS.map(({ step }) => colour(`rtt-${step}`)),
-    back: colour("back"),
-    text: colour("text"),
-    muted: colour("muted"),
-    node: colour("node"),
-    nodeLine: colour("node-line"),
-    me: colour("me"),
-    meText: colour("me-text"),
-    suspect: colour("suspect"),
-    dead: colour("dead"),
-    accent: colour("accent"),
-    found: colour("found"),
-  };
-  probe.remove();
-  return paint;
+  const style = getComputedStyle(element);
+  const colour = (name: string): string => style.getPropertyValue(`--${name}`);
+  const named = Object.fromEntries(COLOURS.map((name) => [name, colour(name)]));
+  return { ...named, rtt: STEPS.map(({ step }) => colour(`rtt-${step}`)) } as Paint;
 }

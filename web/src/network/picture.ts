@@ -11,7 +11,7 @@ import { CanvasDrawing } from "./canvas";
 import { Layout } from "./layout";
 import { stepOf } from "./colours";
 import { NAME_MAX, nodeAt, sceneLinks, type Drawing, type Scene, type SceneLink, type SceneNode } from "./scene";
-import { SvgDrawing } from "./svg";
+import { svgDrawing } from "./svg";
 import { still, View } from "./view";
 import { neighbourTo, type Direction } from "./walk";
 
@@ -40,11 +40,10 @@ export class Picture {
   readonly layout = new Layout();
   readonly view: View;
   readonly scene: Scene;
-  #svg = new SvgDrawing();
+  #svg = svgDrawing();
   #canvas = new CanvasDrawing(() => this.#ask());
   #drawing: Drawing = this.#svg;
   #frame = 0;
-  #stale = true;
   #state = EMPTY;
   #hidden: ReadonlySet<string> = new Set();
   /** Peers whose link others carry. */
@@ -103,7 +102,7 @@ export class Picture {
     this.#addCarried();
     view.bound();
     if (still.matches) this.layout.step(400);
-    this.#ask(true);
+    this.#ask();
     if (!view.touched && view.fitted !== scene.nodes.length) view.fit(view.fitted > 0);
   }
 
@@ -114,7 +113,7 @@ export class Picture {
     this.#carried = carried;
     this.scene.links = this.scene.links.filter((link) => !link.over);
     this.#addCarried();
-    this.#ask(true);
+    this.#ask();
   }
 
   /** Large networks are drawn without them. */
@@ -135,7 +134,7 @@ export class Picture {
   select(id: string): void {
     this.scene.selected = id;
     if (id) this.scene.cursor = id;
-    this.#ask(true);
+    this.#ask();
   }
 
   /** Highlights a route: nodes in order, starting with this one. */
@@ -146,19 +145,19 @@ export class Picture {
       path.add(`${ids[n]}-${ids[n - 1]}`);
     }
     this.scene.path = path;
-    this.#ask(true);
+    this.#ask();
   }
 
   find(found: ReadonlySet<string> | null): void {
     if (!found && !this.scene.found) return;
     this.scene.found = found;
-    this.#ask(true);
+    this.#ask();
   }
 
   /** Redraws after changes that `update` does not notice, such as colours. */
   repaint(): void {
     this.#drawing.clear();
-    this.#ask(true);
+    this.#ask();
   }
 
   /** Calculates new positions for all nodes. */
@@ -167,7 +166,7 @@ export class Picture {
     this.layout.anew();
     if (still.matches) this.layout.step(1000);
     this.scene.moves += 1;
-    this.#ask(true);
+    this.#ask();
     if (!this.layout.moving) this.view.fit();
   }
 
@@ -182,7 +181,7 @@ export class Picture {
     this.scene.cursor = node.row.id;
     const [x, y] = [node.at.x * view.k + view.x, node.at.y * view.k + view.y];
     if (x < 20 || y < 20 || x > width - 20 || y > height - 20) this.view.centre(node.row.id);
-    this.#ask(true);
+    this.#ask();
     this.hears.visit(node.name, node);
     this.#draw();
     this.focus(node.row.id);
@@ -200,8 +199,7 @@ export class Picture {
     this.#drawing = wanted;
   }
 
-  #ask(rows = false): void {
-    this.#stale ||= rows;
+  #ask(): void {
     this.#frame ||= requestAnimationFrame(() => this.#draw());
   }
 
@@ -211,9 +209,7 @@ export class Picture {
     const wasMoving = this.layout.moving;
     const moving = this.layout.step(this.#drawing === this.#canvas ? 24 : 8);
     if (wasMoving) this.scene.moves += 1;
-    const stale = this.#stale;
-    this.#stale = false;
-    this.#drawing.draw(this.scene, stale);
+    this.#drawing.draw(this.scene);
     if (moving) this.#ask();
     else if (wasMoving) {
       this.view.bound();
@@ -228,7 +224,7 @@ export class Picture {
     this.scene.height = height;
     this.view.bound();
     if (!this.view.touched) this.view.fit(false);
-    this.#ask(true);
+    this.#ask();
   }
 
   /** Whether an event is for the picture itself, not for something above it. */
@@ -286,7 +282,7 @@ export class Picture {
       const id = event.target instanceof Element ? event.target.getAttribute("data-node") : null;
       if (!id || id === scene.cursor) return;
       scene.cursor = id;
-      this.#ask(true);
+      this.#ask();
     });
     box.addEventListener("keydown", (event) => this.#key(event));
   }
@@ -295,7 +291,7 @@ export class Picture {
     if (id === this.scene.hovered) return;
     this.box.classList.toggle("over-node", id !== "");
     this.scene.hovered = id;
-    this.#ask(true);
+    this.#ask();
   }
 
   #key(event: KeyboardEvent): void {

@@ -42,8 +42,7 @@ export interface Scene {
 
 export interface Drawing {
   readonly element: Element;
-  /** Draws the scene. `rows` means that more than positions and view has changed. */
-  draw(scene: Scene, rows: boolean): void;
+  draw(scene: Scene): void;
   clear(): void;
 }
 

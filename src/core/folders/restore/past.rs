@@ -1,6 +1,8 @@
 //! Lists a directory as it was at a time, or its deleted files. It chooses as a restore does, so
 //! a restore of a listed path brings back what is listed.
 
+use std::collections::BTreeSet;
+
 use kith_base::wire::bounded::Text;
 use kith_mesh::NodeId;
 
@@ -33,8 +35,8 @@ pub struct Past {
     pub total: Extent,
     /// The number of further files, whose version nobody within reach has.
     pub unavailable: u64,
-    /// The number of files that are listed in an older version for that reason.
-    pub approximate: u64,
+    /// The files that are listed in an older version for that reason.
+    pub approximate: BTreeSet<String>,
     /// Members whose history is missing, because they are offline or did not answer.
     pub unasked: Vec<NodeId>,
     /// The devices whose histories cannot tell the state at that time.
@@ -44,6 +46,13 @@ pub struct Past {
 }
 
 impl Past {
+    /// Whether a file, or any file below a directory, is listed in an older version.
+    pub fn is_approximate(&self, path: &str) -> bool {
+        let directory = format!("{path}/");
+        let next = self.approximate.range(directory.clone()..).next();
+        self.approximate.contains(path) || next.is_some_and(|file| file.starts_with(&directory))
+    }
+
     /// `tracked_since_ms`: since when this node has a history.
     pub(crate) fn of(
         catalog: &Catalog,
@@ -71,7 +80,9 @@ impl Past {
                 None if unkept.is_some() => Choice::Nothing,
                 None => choose_deleted(catalog, index, &path, row.as_ref()),
             };
-            past.approximate += u64::from(matches!(choice, Choice::Older(_)));
+            if matches!(choice, Choice::Older(_)) {
+                past.approximate.insert(path.to_string());
+            }
             let seen = match choice {
                 Choice::Nothing => continue,
                 Choice::Current => row.map(|row| row.seen()),
@@ -95,5 +106,17 @@ impl Past {
         past.undated = catalog.snapshot.iter().flat_map(Snapshot::undated).collect();
         (past.items, past.more, past.total) = lister.into_whole();
         past
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_older_version_marks_its_file_and_the_directories_above_it() {
+        let past = Past { approximate: ["a.txt".into(), "b/c/d".into()].into(), ..Past::default() };
+        let marks = ["a", "a.txt", "b", "b/c", "b/c/d", "b/cd"].map(|one| past.is_approximate(one));
+        assert_eq!(marks, [false, true, true, true, true, false]);
     }
 }

@@ -9,7 +9,7 @@ import { count, visible } from "../../words";
 import { resolveAll } from "../conflict";
 import { download, readable } from "../content";
 import { free, keep } from "../paths";
-import { restoreAll } from "../restoring";
+import { openRestore } from "../restoring";
 import { type Entry, pathOf, type Place } from "./listing";
 
 /** Most files that a browser is asked to download one by one. */
@@ -48,8 +48,8 @@ export function downloadAll({ place }: Scope, entries: readonly Entry[]): void {
   if (others.length > 0) void download(place.folder, others.map((entry) => readable(pathOf(place, entry.relative), entry)));
 }
 
-export const restoreEntries = ({ place, folder }: Scope, entries: readonly Entry[]): void =>
-  restoreAll(folder, entries.map(({ relative }) => pathOf(place, relative)), nameOf(entries), Number(place.at) || null);
+export const restoreEntries = ({ place }: Scope, entries: readonly Entry[]): void =>
+  openRestore({ root: place.folder, paths: entries.map(({ relative }) => pathOf(place, relative)), name: nameOf(entries), atMs: Number(place.at) || null });
 
 /** `isAll` says that these are all entries of the directory. */
 export function BulkActions({ entries, isAll, ...scope }: Scope & { entries: readonly Entry[]; isAll: boolean }): VNode {
@@ -61,13 +61,14 @@ export function BulkActions({ entries, isAll, ...scope }: Scope & { entries: rea
     return some.length > 0 && <Button name={name} class="small" onClick={() => act(paths(), nameOf(some))}>{words}</Button>;
   }
   const mayConflict = (entry: Entry): boolean => entry.era === "now" && (entry.conflict || (entry.kind === "directory" && folder.conflicts > 0));
+  const get = (): unknown => (isAll && entries.length > 1 && entries.every(isOnDisk) ? saveArchive(pathOf(place, place.dir)) : downloadAll(scope, entries));
   return (
     <>
-      <Button name="download-selected" class="small" onClick={() => downloadAll(scope, entries)}>Download</Button>
-      {action("restore-selected", "Restore…", ({ era }) => era !== "now", (paths, name) => restoreAll(folder, paths, name, Number(place.at) || null))}
+      <Button name="download-selected" class="small" onClick={get}>Download</Button>
+      {action("restore-selected", "Restore…", ({ era }) => era !== "now", (paths, name) => openRestore({ root: place.folder, paths, name, atMs: Number(place.at) || null }))}
       {action("keep-selected", "Keep here", isOnDemand, keep)}
       {action("free-selected", "Free…", (entry) => canFree(entry, folder), free)}
-      {action("resolve-selected", "Resolve…", mayConflict, resolveAll)}
+      {action("resolve-selected", "Resolve…", mayConflict, (paths) => resolveAll(place.folder, paths))}
     </>
   );
 }

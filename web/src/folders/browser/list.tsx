@@ -55,7 +55,8 @@ export function List(scope: Scope): VNode {
     const from = Number(target.closest("li")?.ariaPosInSet) - 1;
     if (step) {
       const row = list.querySelector(`[aria-posinset="${from + step + 1}"]`);
-      row?.querySelector<HTMLElement>(target.matches("input") ? "input" : ".name")?.focus();
+      const name = target.matches("input") ? null : row?.querySelector<HTMLElement>(".name:not(:disabled)");
+      (name ?? row?.querySelector("input"))?.focus();
       if (row && event.shiftKey) for (const at of [from, from + step]) selection.set(entries[at] as Entry, true, at === from ? undefined : entries);
     } else if (event.key === "a" && (event.ctrlKey || event.metaKey)) selection.replace(canSelectAll ? entries : selected);
     else if (event.key === "Enter" && target.matches("input")) bar.current?.querySelector("button")?.focus();

@@ -1,9 +1,11 @@
-// The stops of a folder's timeline: the moments just before each burst of changes.
+// The stops of a folder's timeline: the moments before each burst of changes.
 
 import type { FolderChange } from "../../shapes";
 
 /** Changes that are at most this far apart are one burst. */
 const BURST_MS = 2000;
+/** A change is logged some time after it was made, so a stop keeps its distance. */
+const LEAD_MS = 60_000;
 
 export interface Moment {
   atMs: number;
@@ -16,8 +18,9 @@ export function momentsOf(changes: readonly FolderChange[]): Moment[] {
   const moments: Moment[] = [];
   for (const change of changes.toSorted((a, b) => a.at_ms - b.at_ms)) {
     const burst = moments.at(-1)?.next;
-    if (burst && change.at_ms - (burst.at(-1) as FolderChange).at_ms <= BURST_MS) burst.push(change);
-    else moments.push({ atMs: change.at_ms - BURST_MS / 2, next: [change] });
+    const gap = change.at_ms - (burst?.at(-1)?.at_ms ?? -Infinity);
+    if (gap <= BURST_MS) burst?.push(change);
+    else moments.push({ atMs: change.at_ms - Math.min(Math.floor(gap / 2), LEAD_MS), next: [change] });
   }
   return moments;
 }

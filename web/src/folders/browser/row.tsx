@@ -15,6 +15,8 @@ import { canDownload, canFree, canKeep, downloadAll, restoreEntries, type Scope 
 import { type Entry, pathOf } from "./listing";
 import { showThumbnail } from "./thumbnails";
 
+const OLDER = "older than asked for";
+
 interface Props extends Scope {
   entry: Entry;
 }
@@ -23,7 +25,7 @@ export function factsOf(entry: Entry, isBrief = false): string {
   const { kind, bytes, files, modified_ms: modified } = entry;
   const extent = kind === "directory" ? files > 0 && dotted(size(bytes), count(files, "file")) : kind === "symlink" ? "symlink" : size(bytes);
   if (entry.era === "deleted") return dotted(extent, `deleted ${time(modified)}`);
-  return dotted(extent, kind !== "directory" && !isBrief && time(modified), entry.era === "now" && placeWords(entry));
+  return dotted(extent, kind !== "directory" && !isBrief && time(modified), entry.era === "now" ? placeWords(entry) : entry.approximate && OLDER);
 }
 
 function Thumbnail({ place, entry }: Props): VNode {

@@ -9,7 +9,7 @@ import { Failure, Loaded, refusal } from "../../ui/failure";
 import { type Choices, Options } from "../../ui/form";
 import { Button, SearchField } from "../../ui/parts";
 import { visible } from "../../words";
-import { openHistory } from "../history";
+import { openRestore } from "../restoring";
 import type { Scope } from "./bulk";
 import { List } from "./list";
 import { PARTS, pathOf, type Place } from "./listing";
@@ -38,7 +38,7 @@ function Crumbs({ place, name }: { place: Place; name: string }): VNode {
 
 function Tools({ place, folder }: Scope): VNode {
   const { sort, grid, deleted, at } = place;
-  const restore = (): void => openHistory(folder, { path: pathOf(place, place.dir), atMs: Number(at) || undefined });
+  const restore = (): void => openRestore({ root: folder.path, paths: [pathOf(place, place.dir)], name: visible(place.dir || folder.name, 200), atMs: Number(at) || null });
   return (
     <div class="filters">
       <SearchField name="folder-search" label="Search the whole folder" value={place.search} onSearch={search} />
@@ -47,7 +47,7 @@ function Tools({ place, folder }: Scope): VNode {
       <Button name="deleted" aria-pressed={!!deleted} onClick={() => goTo({ deleted: deleted ? "" : "1", at: "" })}>Deleted files</Button>
       <Button name="timeline" aria-pressed={!!at} onClick={() => goTo({ at: at ? "" : `${Date.now()}`, deleted: "" })}>Timeline</Button>
       {/* It restores the whole directory, and not what a search has found. */}
-      {!place.search && <Button name="restore-directory" onClick={restore}>Restore…</Button>}
+      {(at || deleted) && !place.search && <Button name="restore-directory" onClick={restore}>Restore all…</Button>}
     </div>
   );
 }

@@ -1,1 +1,0 @@
-import"./index-OiWlxOoT.js";export{t as ShareFolders,a as accept,c as addFolder,u as applyFix,O as backUp,o as decline,l as joinFolder,x as openVersions,v as resume,r as shareWithDevice}from"./sharing-BrwVm0vD.js";
