@@ -49,6 +49,8 @@ fn a_selection_is_restored_as_it_is_listed_and_can_be_undone() {
     let listing = past(&desk, "", &format!("&at_ms={then}"));
     assert_eq!(names(&listing), ["old", "a", "b", "kept"]);
     assert_eq!((&listing["files"], &listing["doubts"]), (&json!(5), &json!([])));
+    let ahead = past(&desk, "", &format!("&at_ms={}", then + 3_600_000));
+    assert_eq!(names(&ahead), ["a", "b", "kept", "new"]);
     assert_eq!(names(&past(&desk, "", "")), ["old"]);
     assert_eq!(names(&past(&desk, "old", "")), ["old/deep", "old/d"]);
     assert_eq!(names(&past(&desk, "", "&search=c")), ["old/deep/c"]);

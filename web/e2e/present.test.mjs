@@ -33,7 +33,10 @@ test("alice has a synced folder, one on demand, and a conversation", async () =>
 /** An action that undoes itself every second time. */
 function toggle(on, off) {
   let isOn = false;
-  return (five) => ((isOn = !isOn) ? on(five) : off(five));
+  return (five) => {
+    isOn = !isOn;
+    return (isOn ? on : off)(five);
+  };
 }
 
 async function edit(folder, root, files) {

@@ -13,7 +13,7 @@ import { isVisible, writes } from "./query";
 import { enter, keyInAddress } from "./session";
 import { left, shut } from "./shell/gate";
 import { Page } from "./shell/page";
-import { followAddress } from "./shell/place";
+import { followAddress } from "./route";
 import { isRestarting } from "./shell/restart";
 import { followTheme } from "./shell/theme";
 import { follow } from "./stream";

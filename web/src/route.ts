@@ -1,5 +1,7 @@
 // The address of a view, such as `#/folders?folder=…`. It is in the fragment, so the daemon serves one page for all.
 
+import { computed, signal } from "@preact/signals";
+
 type Query = Record<string, string>;
 
 /** Views whose name in the address differs from the name of their panel. */
@@ -31,4 +33,18 @@ export function replace(view: string, query: Query): void {
   if (routeOf(location.hash).view !== view) return;
   history.replaceState(null, "", addressOf(view, query));
   dispatchEvent(new Event("hashchange"));
+}
+
+const hash = signal("");
+
+export const place = computed(() => routeOf(hash.value));
+
+/** A parameter of the address; empty if it has none of that name. */
+export const parameter = (name: string): string => place.value.query.get(name) ?? "";
+
+const read = (): void => void (hash.value = location.hash);
+
+export function followAddress(): void {
+  read();
+  addEventListener("hashchange", read);
 }

@@ -318,7 +318,7 @@ fn selection(ask: &AskRestore) -> Result<Select, Failure> {
     }
 }
 
-pub(super) fn in_the_past(at_ms: u64) -> Result<u64, Failure> {
+fn in_the_past(at_ms: u64) -> Result<u64, Failure> {
     if at_ms > unix_ms() + CLOCK_SLACK_MS {
         return Err(Failure::usage("that time is in the future", "choose an earlier time"));
     }

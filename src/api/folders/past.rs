@@ -5,11 +5,12 @@ use kith_actors::messages::PastWanted;
 use kith_folders::browsing::listing::{Item, Order};
 use kith_folders::restore::{Past, PastQuery};
 use kith_store::local_files::page::LocalItemKind;
+use kith_store::unix_ms;
 use kith_text::quantity;
 use serde::{Deserialize, Serialize};
 
 use super::content::{content_id, media_type};
-use super::history::{Labels, in_the_past};
+use super::history::Labels;
 use super::listing::kind_of;
 use super::restoring::doubts;
 use crate::base::answers::{Answer, answer};
@@ -104,7 +105,8 @@ async fn folder_past(
 ) -> Answer<PastListing> {
     let AskPast { path, at_ms, search, sort } = query.into_inner();
     let query = PastQuery {
-        at_ms: at_ms.map(in_the_past).transpose()?,
+        // The clock of a browser on another device may be ahead.
+        at_ms: at_ms.map(|at_ms| at_ms.min(unix_ms())),
         search: search.unwrap_or_default(),
         order: sort.unwrap_or_default(),
     };

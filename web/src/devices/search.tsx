@@ -1,8 +1,7 @@
 // The search field in the header.
 
 import type { VNode } from "preact";
-import { go } from "../route";
-import { place } from "../shell/place";
+import { go, place } from "../route";
 import { announce } from "../ui/toast";
 import { count, nameOf } from "../words";
 import { choose, chosen, found, sought, wanted } from "./selection";

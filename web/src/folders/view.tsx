@@ -3,7 +3,7 @@
 import type { VNode } from "preact";
 import { folders } from "../data";
 import { HostedCard } from "../replicas/hosted";
-import { parameter } from "../shell/place";
+import { parameter } from "../route";
 import { Loaded } from "../ui/failure";
 import { Button, Hint } from "../ui/parts";
 import { byName } from "../words";

@@ -7,7 +7,7 @@ import { NoticesSwitch } from "../messages/notices";
 import { read } from "../operations";
 import { change, Query } from "../query";
 import type { ExplainedSetting } from "../shapes";
-import { parameter } from "../shell/place";
+import { parameter } from "../route";
 import { Alert, Loaded } from "../ui/failure";
 import { Options } from "../ui/form";
 import { Button, Hint, Muted } from "../ui/parts";

@@ -8,7 +8,7 @@ import { isRunning } from "../files/entries";
 import { transfers } from "../live";
 import type { IconName } from "../ui/icons";
 import { lazy } from "../ui/lazy";
-import { place } from "./place";
+import { place } from "../route";
 
 export interface View {
   name: string;

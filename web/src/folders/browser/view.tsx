@@ -2,9 +2,8 @@
 
 import type { VNode } from "preact";
 import { folders } from "../../data";
-import { addressOf, go, replace } from "../../route";
+import { addressOf, go, parameter, replace } from "../../route";
 import type { Folder } from "../../shapes";
-import { parameter } from "../../shell/place";
 import { Failure, Loaded, refusal } from "../../ui/failure";
 import { type Choices, Options } from "../../ui/form";
 import { Button, SearchField } from "../../ui/parts";
