@@ -1,7 +1,7 @@
 // Times the views for scripts/bench.sh: node timings.mjs LINK FOLDER DIRECTORY PID IDLE_SECONDS.
 // Prints JSON with the seconds of each view, and the daemon's processor seconds for an idle tab.
 
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { launch } from "./harness/browser.mjs";
 import { address } from "./harness/files.mjs";
@@ -15,7 +15,8 @@ const [link, folder, dir, pid, idleSeconds] = process.argv.slice(2);
 /** Each has its address, and what must be there. */
 const VIEWS = {
   folders: ["#/folders", "[data-folder]"],
-  "files of a folder": [address("folders", { folder, dir }), "[data-entry]"],
+  "a folder's files": [address("folders", { folder }), "[data-entry]"],
+  timeline: [address("folders", { folder, at: Date.now() }), "[data-entry]"],
   devices: ["#/devices", "tr[data-peer]"],
   messages: ["#/messages", "form[name=write-to]"],
   files: ["#/files", "[name=share-path]"],
@@ -32,7 +33,11 @@ const time = (page, view) => page.evaluate(([hash, selector]) => new Promise((do
   location.hash = hash;
 }), view);
 
-const processorSeconds = () => readdirSync(`/proc/${pid}/task`).reduce((sum, task) => sum + Number.parseInt(readFileSync(`/proc/${pid}/task/${task}/schedstat`, "utf8")), 0) / 1e9;
+/** The user and system times follow the name as its 12th and 13th field, in hundredths. */
+function processorSeconds() {
+  const [user, system] = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1).split(" ").slice(11, 13);
+  return (Number(user) + Number(system)) / 100;
+}
 
 async function idle() {
   await pause(REST_MS);
@@ -55,6 +60,10 @@ try {
       await pause(REST_MS / ROUNDS);
     }
   }
+  figures["a directory with all files: first rows"] = await time(page, [address("folders", { folder, dir }), "[data-entry]"]);
+  await time(page, VIEWS.dashboard);
+  await pause(REST_MS);
+  figures["the same: all rows"] = await time(page, [address("folders", { folder, dir }), "[name=select-all]:enabled"]);
   for (const [name, all] of Object.entries(times)) figures[name] = median(all);
 } finally {
   await browser.close();

@@ -38,6 +38,8 @@ export class Query<T> {
   #isBusy = false;
   #isStale = false;
   #restsUntil = 0;
+  /** When its runs are paid for. Earlier idle time counts, so a rare change is shown at once. */
+  #owedUntil = -Infinity;
   #waiting: (() => void)[] = [];
   /** The last whole answer. An equal one changes no view. */
   #json: string | undefined;
@@ -93,8 +95,9 @@ export class Query<T> {
     this.#isStale = false;
     if (!stopped.aborted) await this.#fetch(stopped);
     this.#isBusy = false;
-    const rest = Math.min(Math.max(REST_FACTOR * (performance.now() - begun), REST_MS_MIN), REST_MS_MAX);
-    this.#restsUntil = stopped.aborted ? 0 : performance.now() + rest;
+    const ended = performance.now();
+    this.#owedUntil = Math.min(Math.max(this.#owedUntil, ended - REST_MS_MAX) + REST_FACTOR * (ended - begun), ended + REST_MS_MAX);
+    this.#restsUntil = stopped.aborted ? 0 : Math.max(this.#owedUntil, ended + REST_MS_MIN);
     for (const done of waiting) done();
     if (this.#isStale) this.#request();
   }

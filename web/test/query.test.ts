@@ -50,6 +50,21 @@ it("asks again for a change that came during a request, once, and never twice at
   expect([seen, load.mock.calls.length]).toEqual([[undefined, 0, 50], 2]);
 });
 
+it("repeats a slow request at once for a single change, but rests under constant ones", async () => {
+  const load = vi.fn(() => new Promise((done) => setTimeout(done, 2000)));
+  const { stop } = watch(new Query(load));
+  await pass(2100);
+  tick.value += 1;
+  await pass(200);
+  expect(load).toHaveBeenCalledTimes(2);
+  for (let second = 0; second < 200; second += 1) {
+    tick.value += 1;
+    await pass();
+  }
+  stop();
+  expect(load.mock.calls.length).toBeLessThan(30);
+});
+
 it("asks again after a new connection, and draws nothing for an equal answer", async () => {
   const load = vi.fn(async () => ["same"]);
   const { seen, stop } = watch(new Query(load, lasting));

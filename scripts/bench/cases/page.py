@@ -23,12 +23,12 @@ def page(trial: Trial) -> None:
     """Open each view of the web UI, with all files in one directory and a folder for each thousand."""
     laptop = start_users(trial)[0].device
     large = trial.inputs.small_files(laptop.home / "large", trial.size, per_directory=trial.size)
-    laptop.post("folders", path=str(large))
     others = max(1, trial.size // FILES_PER_FOLDER) - 1
-    for number in range(others):
-        laptop.post("folders", path=str(trial.inputs.small_files(laptop.home / f"folder-{number}", 1)))
-    trial.lab.wait("the scans", partial(has_scanned, laptop, trial.size + others))
-    trial.lab.wait_until_quiet()
+    small = [trial.inputs.small_files(laptop.home / f"folder-{number}", 1) for number in range(others)]
+    with trial.step("add and scan the folders"):
+        for folder in (large, *small):
+            laptop.post("folders", path=str(folder))
+        trial.lab.wait("the scans", partial(has_scanned, laptop, trial.size + others))
     link = extract(r"http://\S+", laptop.run("open"))
     figures = laptop.machine.run("node", TIMINGS, link, large, "album-00000", laptop.pid, trial.scaled(IDLE_S))
     for title, seconds in json.loads(figures).items():

@@ -16,7 +16,7 @@ interface Props {
 export const deviceChoices = (except: Props["except"] = []): Choices =>
   devices.value.filter(({ id }) => !except.some((one) => one.id === id)).map(({ id, text }) => [id, text]);
 
-/** With `orEvery`, it also offers all devices. Nothing is preselected, so no file leaks by accident. */
+/** `orEvery` adds all devices. Nothing is preselected, so that no file leaks by accident. */
 export function RecipientField({ label = "To", except, orEvery }: Props & { orEvery?: boolean }): VNode {
   const choices = deviceChoices(except);
   const every: Choices = orEvery ? [[EVERY_DEVICE, "Every device (creates a ticket)"]] : [];

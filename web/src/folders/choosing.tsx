@@ -45,7 +45,7 @@ function Branch({ entry: { relative, kind, bytes }, ...props }: Props & { entry:
 }
 
 function Page({ dir, after = "", ...props }: Props & { dir: string; after?: string }): VNode {
-  const query = useRead("folders/listing", { offer: props.offer, dir, ...(after && { after }), limit: PAGE }, sizeOf(props.offer));
+  const query = useRead("folders/listing", { offer: props.offer, dir, after, limit: PAGE }, sizeOf(props.offer));
   const goesOn = useSignal(false);
   if (!query.value) return <li><Loaded query={query}>{() => null}</Loaded></li>;
   const { entries, next } = query.value;

@@ -54,7 +54,7 @@ export const Bar = ({ percent, label }: { percent: number; label: string }): VNo
 export const More = ({ all, shown, remedy = "use the search" }: { all: number; shown: number; remedy?: string }): VNode | null =>
   (all > shown ? <p class="muted more">{count(all - shown, "more row")}; {remedy}</p> : null);
 
-/** A line of code with a Copy button. A dialog hides notifications, so the button has the result. */
+/** A line of code with a Copy button. The button shows the result, since dialogs hide toasts. */
 export function Copyable({ text, what, style = "small" }: { text: string; what: string; style?: string }): VNode {
   const label = useSignal("Copy");
   const onClick = async (): Promise<void> => void (label.value = (await copy(text, what)) ? "Copied" : "Not copied");

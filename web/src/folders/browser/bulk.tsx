@@ -54,7 +54,7 @@ export const restoreEntries = ({ place }: Scope, entries: readonly Entry[]): voi
 /** `isAll` says that these are all entries of the directory. */
 export function BulkActions({ entries, isAll, ...scope }: Scope & { entries: readonly Entry[]; isAll: boolean }): VNode {
   const { place, folder } = scope;
-  /** A button for the entries that it can act on. A whole directory takes one path, and one rule. */
+  /** A button for the entries that fit it. A whole directory takes one path, and one rule. */
   function action(name: string, words: string, fits: (entry: Entry) => boolean, act: (paths: string[], name: string) => unknown): VNode | false {
     const some = entries.filter(fits);
     const paths = (): string[] => (isAll && some.length === entries.length ? [place.dir] : some.map(({ relative }) => relative)).map((one) => pathOf(place, one));

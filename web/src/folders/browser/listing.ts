@@ -5,8 +5,6 @@ import type { FolderListing, ListedEntry, PastEntry } from "../../shapes";
 import { count, dotted, size, visible } from "../../words";
 import { sentences, silentLine } from "../words";
 
-/** A short first page fills the screen soon. */
-const FIRST_PAGE = 200;
 const PAGE = 1000;
 const ENTRIES_MAX = 200_000;
 
@@ -58,7 +56,7 @@ async function present(place: Asked, stopped: AbortSignal, show?: (part: Listing
   const { dir, order } = scopeOf(place);
   let entries: Entry[] = [];
   for (let after = ""; ;) {
-    const page = await read("folders/listing", { folder: place.folder, dir, ...order, ignored, ...(after ? { after, limit: PAGE } : { limit: FIRST_PAGE }) });
+    const page = await read("folders/listing", { folder: place.folder, dir, ...order, ignored, after, limit: PAGE });
     entries = entries.concat(page.entries.map((entry) => Object.assign(entry, { era: "now" } as const)));
     const isCut = entries.length >= ENTRIES_MAX;
     const notes = [page.unasked.length > 0 && `${silentLine(page.unasked)} Files may be missing from this list.`, isCut && "There are more entries; use the search."];

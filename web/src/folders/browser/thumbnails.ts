@@ -1,4 +1,4 @@
-// Loads the pictures of a grid once they are in view, a few at a time, and keeps them while the page is open.
+// Loads the pictures of a grid once they are in view, a few at a time, and caches them.
 
 import { type Readable, readContent } from "../content";
 import { embeddedThumbnail } from "./exif";
@@ -12,12 +12,12 @@ export interface Photo extends Readable {
 
 /** A browser has six connections to kith, and the page needs some for itself. */
 const AT_ONCE = 3;
-/** One piece: the least that the daemon can fetch and verify. An Exif segment has at most 64 KiB. */
+/** One piece, the least that the daemon can fetch. An Exif segment has at most 64 KiB. */
 const HEAD_BYTES = 128 << 10;
 /** A larger picture without a thumbnail is loaded only for its preview. */
 const WHOLE_BYTES = 32 << 20;
 const TILE_PIXELS = 320;
-/** Cameras pad a 3:2 photo to a 4:3 thumbnail. This share of its height is free of the black bars. */
+/** Cameras pad a 3:2 photo to a 4:3 thumbnail. This share of its height has no black bars. */
 const UNPADDED = 0.88;
 /** 64 MiB: about 1,500 embedded thumbnails, or 160 other pictures. */
 const CACHE_PIXELS = 16 << 20;
