@@ -29,7 +29,8 @@ export async function launch() {
 
 /** A page of a browser that was never here before. */
 export class Visit {
-  #allowed = [];
+  // An open view may ask about an offer, a conflict or a folder while that is being removed.
+  #allowed = [/status of 40[49].*\/api\/v1\/folders\/(listing\?offer=|conflict\?|leftovers\?)/];
   complaints = [];
   requests = [];
 

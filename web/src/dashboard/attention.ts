@@ -1,6 +1,5 @@
 // Decides what waits for the user, apart from problems. Knows neither the DOM nor the network.
 
-import { recentFailures } from "../files/failures";
 import { offerSize } from "../folders/words";
 import type { Conversation, Delivery, Folder, FolderOffer } from "../shapes";
 import type { State } from "../store";
@@ -42,16 +41,19 @@ const details = (path: string, label: string): Remedy => ({ kind: "view", view: 
 
 const idOf = (file: Delivery): string => file.message + file.file_id;
 
-/** How long a file counts as waiting, as for `kith receive`. */
-const WAITING_MS = 30 * 86_400_000;
+/** How long a file needs attention, as for `kith receive` and `kith status`. */
+const RECENT_MS = 30 * 86_400_000;
 
-const isWaiting = ({ state, ticket, at_ms: at }: Delivery): boolean => state !== "received" && !!ticket && Date.now() - at <= WAITING_MS;
+const isRecent = ({ at_ms: at }: Delivery): boolean => Date.now() - at < RECENT_MS;
+const isWaiting = (file: Delivery): boolean => file.state !== "received" && !!file.ticket && isRecent(file);
+/** A later message may have replaced it. */
+const hasFailed = (file: Delivery): boolean => file.state === "failed" && !file.superseded && isRecent(file);
 
 export function attention({ state, folders, offers, conversations, incoming, outgoing, handled }: Facts): Item[] {
   const started = new Set([...state.transfers.values()].filter(({ phase }) => phase !== "failed").map(({ file_id }) => file_id));
   const waiting = new Map(incoming.filter(isWaiting).map((file) => [file.file_id, file]));
   return [
-    ...recentFailures(outgoing).filter((file) => !handled.includes(idOf(file))).map((file): Item => ({
+    ...outgoing.filter((file) => hasFailed(file) && !handled.includes(idOf(file))).map((file): Item => ({
       kind: "unsent",
       id: idOf(file),
       title: `${visible(file.name, 80)} was not received by ${nameOf({ id: file.with, label: file.label })}`,

@@ -2,6 +2,7 @@
 
 import { useSignal } from "@preact/signals";
 import type { VNode } from "preact";
+import { useRef } from "preact/hooks";
 import { folders } from "../data";
 import { useRead } from "../query";
 import type { FolderListing, ListedEntry } from "../shapes";
@@ -74,7 +75,10 @@ function Summary({ whole: { bytes, files, free_bytes: free, unasked }, choice }:
 /** `directory` is where the folder will be, as far as it is typed. */
 export function Tree({ directory, ...props }: Props & { directory: string }): VNode {
   const to = /^(~|\/|[a-z]:)/i.test(directory) ? directory : "~";
-  const { value, error } = useRead("folders/listing", { offer: props.offer, limit: 1, to }, sizeOf(props.offer));
+  const { value: latest, error } = useRead("folders/listing", { offer: props.offer, limit: 1, to }, sizeOf(props.offer));
+  // The summary stays until the next is there, or the button below it would move under a click.
+  const shown = useRef(latest);
+  const value = error ? undefined : (shown.current = latest ?? shown.current);
   return (
     <div class="stack choice">
       <Box choice={props.choice} path="" bytes={0}>Keep everything on this device. What is not checked can still be browsed.</Box>

@@ -64,12 +64,14 @@ function Restore({ root, paths, name, atMs = null, id, removed = false }: Props)
       <Muted>{removed ? "This undoes what removed devices changed after their removal. Their versions are kept in the history." : NOTHING_IS_LOST}</Muted>
       {paths.length === 1 && <PathField name="to" label="Restore into another directory (optional)" hint="~/restored" optional onChange={(typed) => (to.value = typed)} />}
       <div class="filters">
-        <Button name="restore" class="primary" onClick={restore}>{task.isBusy ? "Restoring…" : "Restore"}</Button>
+        <Button name="restore" class="primary" onClick={restore}>Restore</Button>
         {!!done.value?.undo_ms && <Button name="undo" onClick={undo}>Undo…</Button>}
       </div>
       <Alert error={task.error} />
       <div class="result" role="status">
-        <Loaded query={done.value ? { value: done.value } : plan}>{(report) => <Report report={report} isPlan={!done.value} />}</Loaded>
+        <Loaded query={done.value || task.isBusy ? { value: done.value ?? undefined } : plan} waiting={task.isBusy ? "Restoring…" : undefined}>
+          {(report) => <Report report={report} isPlan={!done.value} />}
+        </Loaded>
       </div>
     </Sheet>
   );
