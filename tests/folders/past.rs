@@ -81,6 +81,7 @@ fn the_past_comes_from_a_backup_and_an_absent_disk_is_named() {
     assert!(names(&listing).is_empty(), "{listing}");
     assert!(listing["doubts"].to_string().contains("could not query"), "{listing}");
     fs::rename(desk.at("unplugged"), desk.at("usb")).unwrap();
+    wait_until("the disk is noticed", || names(&past(&desk, "", "")) == ["thesis"]);
     restore_all(&desk, &["thesis"], None);
     assert_eq!(texts(&desk.files()), ["draft"]);
 }

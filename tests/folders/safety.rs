@@ -77,7 +77,7 @@ fn a_signal_sends_the_last_save_and_a_stop_names_what_is_left() {
     laptop.write("thesis", "one");
     laptop.until("it is only here", |status| status["safety"]["only_here"] == 1);
     let done = laptop.node().ask(&["stop"]);
-    assert!(done.stderr.contains("confirmed 1 change, such as thesis"), "{done:?}");
+    assert!(done.stderr.contains("confirmed 1 file, such as thesis"), "{done:?}");
 }
 
 #[test]
