@@ -38,8 +38,8 @@ test("a folder that is missing on another device ends all green, can be muted, a
   await page.click(".folder .unmute");
   await page.waitForSelector('.folder .pill:text-is("1 problem")');
   // The only other copy is missing, so the lease is at risk, too.
-  await page.click('.only-here summary:has-text("2 files only on this device, the oldest for")');
-  assert.deepEqual(await page.locator(".only-here li").allInnerTexts(), ["draft.txt", "lease.txt"]);
+  await page.click('.safety summary:has-text("2 files only on this device, the oldest for")');
+  assert.deepEqual(await page.locator(".safety li").allInnerTexts(), ["draft.txt", "lease.txt"]);
   await inspect(visit, "health-folder");
 
   renameSync(`${theirs} unmounted`, theirs);

@@ -100,6 +100,7 @@ test("from a change in the daemon to the picture", world.page({ graph: true }, a
   assert.ok(median(delays) < UPDATE_MS);
 
   await visit.tab("log");
+  await page.waitForSelector("ol.log");
   const lines = page.evaluate(() => new Promise((done) => {
     const waits = [];
     const observer = new MutationObserver((changes) => {
