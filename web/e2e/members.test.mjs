@@ -207,7 +207,9 @@ test("an encrypted replica is added, accepted, verified, unshared and removed", 
   await page.keyboard.press("Escape");
   await folder.locator(".share").click();
   await page.click("dialog .send");
-  await hasTexts(page.locator("dialog[open] option"), ["Choose a device", "bob", "dave"], "a replica gets no ticket");
+  await page.waitForSelector('dialog option[label="dave"]', { state: "attached" });
+  const offered = await page.locator("dialog option").evaluateAll((all) => all.map(({ label }) => label));
+  assert.deepEqual(offered, ["Choose a device", "bob", "dave"], "a replica gets no ticket");
   await page.keyboard.press("Escape");
   await shareReadableWithBackupServer(visit, five);
   await folder.locator(".share").click();

@@ -36,7 +36,7 @@ export const Check = ({ name, label, required, checked, value }: Labelled & { ch
 /** Values with their descriptions. */
 export type Choices = readonly (readonly [string, string])[];
 
-export const Options = ({ all }: { all: Choices }): VNode => <>{all.map(([value, words]) => <option key={value} value={value}>{words}</option>)}</>;
+export const Options = ({ all }: { all: Choices }): VNode => <>{all.map(([value, words]) => <option key={value} value={value} label={words} />)}</>;
 
 /** The first choice is the default. */
 export const Select = ({ name, label, required, choices }: Labelled & { choices: Choices }): VNode =>
