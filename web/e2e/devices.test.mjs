@@ -42,7 +42,7 @@ test("a member that was never seen is listed and can be removed", world.page({},
   await page.click("dialog:has(.removal) .dismiss");
   await page.click(".removed summary");
   await page.waitForSelector('[data-removed]:has-text("attic") [name=replace]');
-  assert.equal(await page.locator("[data-peer], [data-offline]").count(), 0);
+  await hasTexts(page.locator("[data-peer], [data-offline]"), []);
 }));
 
 for (const [screen, options] of Object.entries(SCREENS)) {

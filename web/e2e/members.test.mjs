@@ -147,8 +147,10 @@ async function shareReadableWithBackupServer(visit, five) {
     await page.click('[name="share folder"] [type=submit]');
     await page.click(`dialog:has-text("Let carol read this folder?") [name=${answer}]`);
     await page.waitForSelector('[name="share folder"] [type=submit]:enabled');
-    assert.equal(await page.locator(`[data-participant="${five.carol.id}"]`).count(), Number(answer === "yes"));
+    const isOffered = (await five.alice.json("folder", "members", "music")).members.some(({ id }) => id === five.carol.id);
+    assert.equal(isOffered, answer === "yes");
   }
+  await page.waitForSelector(`[data-participant="${five.carol.id}"]`);
   await page.keyboard.press("Escape");
 }
 

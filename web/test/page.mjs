@@ -115,7 +115,8 @@ const tests = {
     await page.waitForSelector("form[name=write-to]");
     await tab(page, "dashboard");
     await page.waitForSelector('[data-attention=file]:has-text("carol")');
-    assert.equal(await item("file").count(), 1, "the file of a deleted message no longer waits");
+    // The file of a deleted message no longer waits.
+    await drawn(page, "[data-attention=file]", 1);
     await page.click("[data-fix=ignore]");
     await page.reload();
     await page.waitForSelector('[data-attention=message]:has-text("lake.jpg")');
@@ -134,6 +135,7 @@ const tests = {
     await page.goto(link);
     await page.waitForSelector('#health[data-kind=critical]:text-is("4 problems")');
     const missing = page.locator("[data-problem=folder-missing]");
+    await missing.locator(".destructive").waitFor();
     assert.deepEqual(await missing.locator(".what :is(p, button)").allTextContents(),
       ["old disk on alice began 3 d ago", "<img src=x>\\u{202e}", "Mount <img src=x>\\u{202e}", "Move it", "To mend it: kith mend", "Delete its files"]);
     assert.equal(await missing.locator(".destructive").textContent(), "Delete its files");
