@@ -313,16 +313,12 @@ fn selection(ask: &AskRestore) -> Result<Select, Failure> {
         }
         (Some(_), Some(_)) => Err(Failure::usage("version and at_ms conflict", "send only one")),
         (Some(number), None) => Ok(Select::Number(number)),
-        (None, Some(at_ms)) => in_the_past(at_ms).map(Select::At),
+        (None, Some(at_ms)) if at_ms > unix_ms() + CLOCK_SLACK_MS => {
+            Err(Failure::usage("that time is in the future", "choose an earlier time"))
+        }
+        (None, Some(at_ms)) => Ok(Select::At(at_ms)),
         (None, None) => Ok(Select::Previous),
     }
-}
-
-fn in_the_past(at_ms: u64) -> Result<u64, Failure> {
-    if at_ms > unix_ms() + CLOCK_SLACK_MS {
-        return Err(Failure::usage("that time is in the future", "choose an earlier time"));
-    }
-    Ok(at_ms)
 }
 
 #[derive(Deserialize)]

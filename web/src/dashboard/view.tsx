@@ -14,7 +14,7 @@ import { me, nodes, problems, status, whole } from "../live";
 import { useRead } from "../query";
 import { addressOf, go } from "../route";
 import type { Folder, FolderChange, NodeRow } from "../shapes";
-import { withModule } from "../ui/lazy";
+import { addDevice } from "../shell/header";
 import { Bar, Button, Hint, type Parent, Pill } from "../ui/parts";
 import { ago, byName, count, dotted, nameOf, visible } from "../words";
 import { Attention, Quiet } from "./waiting";
@@ -75,8 +75,6 @@ function FolderBox({ all }: { all: readonly Folder[] }): VNode {
   );
 }
 
-const invite = (): void => withModule(import("../members/invite"), ({ addDevice }) => addDevice());
-
 function DeviceBox({ all }: { all: readonly NodeRow[] }): VNode {
   const troubled = new Set(problems.value.filter(needsAttention).map(({ device }) => device.id));
   const placeOf = (node: NodeRow): number => (troubled.has(node.id) ? 0 : node.state === "alive" ? 1 : 2);
@@ -87,7 +85,7 @@ function DeviceBox({ all }: { all: readonly NodeRow[] }): VNode {
         <div class="start">
           <strong>Connect another device</strong>
           <Hint>Create an invitation, then run one command on the other device.</Hint>
-          <Button name="first-device" class="primary" onClick={invite}>Invite a device</Button>
+          <Button name="first-device" class="primary" onClick={addDevice}>Invite a device</Button>
         </div>
       )}
       <ul>

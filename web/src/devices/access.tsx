@@ -6,14 +6,12 @@ import { isRemote, nodes } from "../live";
 import { call, read } from "../operations";
 import { change } from "../query";
 import { confirmed, report, useClose } from "../ui/dialog";
-import { Button, Muted } from "../ui/parts";
+import { Button, focus, Muted } from "../ui/parts";
 import { attempt } from "../ui/toast";
 import { visible } from "../words";
 import type { Device } from "./actions";
 
 const FOLDERS_NAMED = 12;
-
-const focus = (element: HTMLElement | null): void => element?.focus();
 
 const SignInLink = ({ url, name }: { url: string; name: string }): VNode => (
   <>

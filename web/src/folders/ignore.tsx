@@ -8,14 +8,12 @@ import type { Folder } from "../shapes";
 import { open } from "../ui/dialog";
 import { Loaded, refusal } from "../ui/failure";
 import { FormDialog } from "../ui/form";
-import { Muted } from "../ui/parts";
+import { focus, Muted } from "../ui/parts";
 import { said } from "../ui/toast";
 import { visibleLines } from "../words";
 import { folderName } from "./words";
 
 const ABOUT = "Matching files are not synced, and stay on the disk. Write one pattern a line, as in .gitignore: *.tmp, node_modules/ or !keep.tmp. The rules are synced like any other file.";
-
-const focus = (editor: HTMLElement | null): void => editor?.focus();
 
 function Editor({ folder }: { folder: Folder }): VNode {
   const rules = useRead("folders/ignore", { folder: folder.path });

@@ -11,7 +11,7 @@ import type { Link, NodeRow } from "../shapes";
 import { theme } from "../shell/theme";
 import { EMPTY, linkKey } from "../store";
 import { useKeys } from "../ui/keys";
-import { Button, NodeName, Pill, Tool } from "../ui/parts";
+import { Button, focus, NodeName, Pill, Tool } from "../ui/parts";
 import { type Column, Table } from "../ui/table";
 import { announce } from "../ui/toast";
 import { ago, nameOf, rtt, stateName } from "../words";
@@ -82,7 +82,6 @@ const LINKS: [Column<Link>, ...Column<Link>[]] = [
   { title: "State", by: (row) => (row.state === "confirmed" ? "confirmed" : "unconfirmed") },
 ];
 
-const focus = (element: HTMLElement | null): void => element?.focus();
 const keyOfLink = (row: Link): string => linkKey(row.from, row.to);
 
 /** The graph as text, for people who cannot see the picture. */

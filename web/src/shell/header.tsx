@@ -69,7 +69,7 @@ const askForShout = (): void => open(
   </FormDialog>,
 );
 
-const addDevice = (): void => withModule(import("../members/invite"), (part) => part.addDevice());
+export const addDevice = (): void => withModule(import("../members/invite"), (part) => part.addDevice());
 
 function Facts(): VNode {
   const own = status.value;

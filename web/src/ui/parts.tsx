@@ -23,6 +23,9 @@ export interface Advice {
   warning?: boolean;
 }
 
+/** As the `ref` of an element, it gives that the focus when it appears. */
+export const focus = (element: HTMLElement | null): void => element?.focus();
+
 /** A button that does not submit a form. */
 export const Button = (props: ButtonProps): VNode => <button type="button" {...props} />;
 

@@ -48,8 +48,8 @@ export function downloadAll({ place }: Scope, entries: readonly Entry[]): void {
   if (others.length > 0) void download(place.folder, others.map((entry) => readable(pathOf(place, entry.relative), entry)));
 }
 
-export const restoreEntries = ({ place }: Scope, entries: readonly Entry[]): void =>
-  openRestore({ root: place.folder, paths: entries.map(({ relative }) => pathOf(place, relative)), name: nameOf(entries), atMs: Number(place.at) || null });
+export const restorePaths = (place: Place, paths: string[], name: string): void =>
+  openRestore({ root: place.folder, paths, name, atMs: Number(place.at) || null });
 
 /** `isAll` says that these are all entries of the directory. */
 export function BulkActions({ entries, isAll, ...scope }: Scope & { entries: readonly Entry[]; isAll: boolean }): VNode {
@@ -65,7 +65,7 @@ export function BulkActions({ entries, isAll, ...scope }: Scope & { entries: rea
   return (
     <>
       <Button name="download-selected" class="small" onClick={get}>Download</Button>
-      {action("restore-selected", "Restore…", ({ era }) => era !== "now", (paths, name) => openRestore({ root: place.folder, paths, name, atMs: Number(place.at) || null }))}
+      {action("restore-selected", "Restore…", ({ era }) => era !== "now", (paths, name) => restorePaths(place, paths, name))}
       {action("keep-selected", "Keep here", isOnDemand, keep)}
       {action("free-selected", "Free…", (entry) => canFree(entry, folder), free)}
       {action("resolve-selected", "Resolve…", mayConflict, (paths) => resolveAll(place.folder, paths))}

@@ -11,7 +11,7 @@ import { readable } from "../content";
 import { openVersions } from "../history";
 import { explain, free, keep } from "../paths";
 import { placeWords } from "../words";
-import { canDownload, canFree, canKeep, downloadAll, restoreEntries, type Scope } from "./bulk";
+import { canDownload, canFree, canKeep, downloadAll, restorePaths, type Scope } from "./bulk";
 import { type Entry, pathOf } from "./listing";
 import { showThumbnail } from "./thumbnails";
 
@@ -46,7 +46,7 @@ function Actions(props: Props): VNode {
       {canFree(entry, folder) && <Button class="small free" onClick={() => free([path], name)}>Free…</Button>}
       {entry.era === "now"
         ? <Button class="small explain" onClick={() => explain(path, name)}>Status</Button>
-        : <Button class="small restore" onClick={() => restoreEntries(props, [entry])}>Restore…</Button>}
+        : <Button class="small restore" onClick={() => restorePaths(place, [path], name)}>Restore…</Button>}
       {entry.kind !== "directory" && <Button class="small versions" onClick={() => openVersions(folder, path)}>Versions</Button>}
       {canDownload(entry) && <Button class="small save" onClick={() => downloadAll(props, [entry])}>Download</Button>}
     </span>

@@ -8,8 +8,7 @@ import { Failure, Loaded, refusal } from "../../ui/failure";
 import { type Choices, Options } from "../../ui/form";
 import { Button, SearchField } from "../../ui/parts";
 import { visible } from "../../words";
-import { openRestore } from "../restoring";
-import type { Scope } from "./bulk";
+import { restorePaths, type Scope } from "./bulk";
 import { List } from "./list";
 import { PARTS, pathOf, type Place } from "./listing";
 import { Timeline } from "./timeline";
@@ -37,7 +36,7 @@ function Crumbs({ place, name }: { place: Place; name: string }): VNode {
 
 function Tools({ place, folder }: Scope): VNode {
   const { sort, grid, deleted, at } = place;
-  const restore = (): void => openRestore({ root: folder.path, paths: [pathOf(place, place.dir)], name: visible(place.dir || folder.name, 200), atMs: Number(at) || null });
+  const restore = (): void => restorePaths(place, [pathOf(place, place.dir)], visible(place.dir || folder.name, 200));
   return (
     <div class="filters">
       <SearchField name="folder-search" label="Search the whole folder" value={place.search} onSearch={search} />
