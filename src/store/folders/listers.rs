@@ -39,7 +39,7 @@ impl Listers {
     ) -> io::Result<ListingPage> {
         // Whoever asks for a page of the largest size probably wants them all.
         let is_long = usize::from(query.limit) >= ITEMS_MAX;
-        let (made_at, lister) = match self.take(source, query) {
+        let (made_at, mut lister) = match self.take(source, query) {
             Some(kept) => kept,
             None => {
                 let mut lister = match is_long {

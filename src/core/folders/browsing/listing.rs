@@ -198,6 +198,15 @@ pub struct ListingPage {
     pub coverage: Coverage,
 }
 
+/// Consecutive paths in one directory. Their sum is added once, because an item is stored encoded.
+#[derive(Debug)]
+struct Run {
+    directory: String,
+    /// The keys of the items that contain it.
+    keys: Vec<Key>,
+    sum: Extent,
+}
+
 /// Makes a page from all paths of a device, in any order.
 #[derive(Debug)]
 pub struct Lister {
@@ -210,8 +219,7 @@ pub struct Lister {
     capacity: usize,
     /// The first item for which there is no room.
     beyond: Option<Key>,
-    /// The directory of the last path, and the keys of the items that contain it.
-    last: Option<(String, Vec<Key>)>,
+    run: Option<Run>,
     page: ListingPage,
 }
 
@@ -229,7 +237,7 @@ impl Lister {
             after: query.start(),
             items: PackedMap::default(),
             beyond: None,
-            last: None,
+            run: None,
             page: ListingPage::default(),
         }
     }
@@ -253,20 +261,28 @@ impl Lister {
         let file = Extent { files: 1, bytes, modified_ns };
         let extent = if is_directory { Extent::default() } else { file };
         let parent = if is_directory { path } else { above(path).next().unwrap_or("") };
-        let last = self.last.take().filter(|(last, _)| last == parent).unwrap_or_else(|| {
-            let way = std::iter::once(parent).chain(above(parent));
-            let items = way.filter(|above| above.len() > top.len() && self.is_item(above));
-            (parent.to_owned(), items.map(|above| key(0, above)).collect())
-        });
         let is_item = !is_directory && (path == top || self.is_item(path));
-        last.1.iter().for_each(|key| self.insert(key, Shape::Directory, extent));
+        let mut run = self.run.take_if(|run| run.directory == parent).unwrap_or_else(|| {
+            self.end_run();
+            let way = std::iter::once(parent).chain(above(parent));
+            let items = way.filter(|it| it.len() > self.query.path.len() && self.is_item(it));
+            let keys = items.map(|above| key(0, above)).collect();
+            Run { directory: parent.to_owned(), keys, sum: Extent::default() }
+        });
+        run.sum.add(extent);
         if is_item {
             self.insert(&key(self.query.rank(shape, &extent), path), shape, extent);
         }
-        if is_item || !last.1.is_empty() {
+        if is_item || !run.keys.is_empty() {
             self.page.total.add(extent);
         }
-        self.last = Some(last);
+        self.run = Some(run);
+    }
+
+    fn end_run(&mut self) {
+        if let Some(Run { keys, sum, .. }) = self.run.take() {
+            keys.iter().for_each(|key| self.insert(key, Shape::Directory, sum));
+        }
     }
 
     fn insert(&mut self, key: &Key, shape: Shape, mut extent: Extent) {
@@ -275,7 +291,7 @@ impl Lister {
         if is_outside {
             return;
         }
-        // Only a directory is met again, with each file below it.
+        // Only a directory is met again, with each run below it.
         if shape == Shape::Directory
             && let Some(known) = self.items.get(key)
         {
@@ -310,11 +326,13 @@ impl Lister {
     }
 
     /// All items instead of a page, whether more are beyond the capacity, and the total.
-    pub fn into_whole(self) -> (Vec<Item>, bool, Extent) {
+    pub fn into_whole(mut self) -> (Vec<Item>, bool, Extent) {
+        self.end_run();
         (self.rest().collect(), self.beyond.is_some(), self.page.total)
     }
 
-    pub fn finish(&self) -> ListingPage {
+    pub fn finish(&mut self) -> ListingPage {
+        self.end_run();
         let (mut rest, mut bytes) = (self.rest().peekable(), 0);
         let mut fits = |item: &Item| {
             bytes += item.path.len() + ITEM_BYTES;
@@ -501,7 +519,7 @@ mod tests {
             let mut query = ListQuery { limit: 3, ..query("", "") };
             let (mut found, mut passes, mut last) = (Vec::new(), 0, None::<Lister>);
             loop {
-                let lister = last.and_then(|last| last.turned_to(&query)).unwrap_or_else(|| {
+                let mut lister = last.and_then(|last| last.turned_to(&query)).unwrap_or_else(|| {
                     passes += 1;
                     filled(Lister::with_capacity(&query, capacity), files())
                 });
