@@ -5,10 +5,10 @@ use std::net::{Shutdown, TcpListener, TcpStream};
 use std::process::{Child, Stdio};
 use std::thread;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::cluster::forwarding::{assert_refused, echo};
-use crate::common::{Node, node, program, wait_until};
+use crate::common::{Node, control, node, program, wait_until};
 
 fn pair() -> (Node, Node) {
     let nas = node("nas").start();
@@ -147,6 +147,23 @@ fn saved_offers_and_forwards_return_after_a_crash_and_stopped_ones_do_not() {
     {
         assert_ne!(nas.ask(args).code, Some(0), "{args:?}");
     }
+}
+
+#[test]
+fn devices_that_are_added_to_an_offer_at_once_all_keep_it() {
+    let nas = node("nas").start();
+    let state = &nas.state;
+    let add = |service: &str, digit: u8| {
+        let body = json!({ "service": service, "to": [digit.to_string().repeat(64)], "add": true });
+        control::request(state, "POST /api/v1/offer", Some(&body)).unwrap().status()
+    };
+    thread::scope(|threads| {
+        for digit in 1..=8 {
+            threads.spawn(move || assert_eq!(add("22", digit), 200));
+        }
+    });
+    assert_eq!(add("22=printer.lan:22", 9), 409, "the others were never offered the printer");
+    assert_eq!(row(&nas, "offers")["to"].as_array().unwrap().len(), 8);
 }
 
 #[test]

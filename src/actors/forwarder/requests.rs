@@ -4,6 +4,7 @@ use actix::{Context, Handler, ResponseFuture};
 use kith_net::tunnel::pipe::{self, PipeReceiver, PipeSender};
 use kith_streams::forward_spec::ForwardSpec;
 use kith_streams::forwarder::WEB_UI_PORT;
+use kith_streams::offer::PortOffer;
 use kith_text::program::KITH;
 
 use super::super::messages::{
@@ -150,19 +151,29 @@ impl Handler<CloseForward> for Forwarder {
 }
 
 impl Handler<AddOffer> for Forwarder {
-    type Result = Answer<bool>;
+    type Result = Answer<(PortOffer, bool)>;
 
-    fn handle(&mut self, AddOffer(offer): AddOffer, ctx: &mut Context<Self>) -> Answer<bool> {
+    fn handle(&mut self, message: AddOffer, ctx: &mut Context<Self>) -> Self::Result {
+        let AddOffer { mut offer, keeps_earlier } = message;
         let port = offer.port();
         let added = self.saved.check().and(self.check_not_configured(port)).and_then(|()| {
             let offers = &mut self.saved.content.offer;
+            if keeps_earlier && let Some(earlier) = offers.iter().find(|one| one.port() == port) {
+                let Some(joined) = offer.joined(earlier) else {
+                    let service = earlier.service();
+                    return refused(format!(
+                        "port {port} leads to {service} already; stop that first"
+                    ));
+                };
+                offer = joined;
+            }
             offers.retain(|saved| saved.port() != port);
             if offers.len() >= FORWARDS_MAX {
                 return refused(format!("{FORWARDS_MAX} ports are offered already"));
             }
-            offers.push(offer);
+            offers.push(offer.clone());
             self.apply_offers(ctx);
-            Ok(self.saved.is_persistent())
+            Ok((offer, self.saved.is_persistent()))
         });
         self.answer(added, true)
     }

@@ -84,10 +84,15 @@ pub struct OpenForward {
 #[rtype(result = "Result<(), Refused>")]
 pub struct CloseForward(pub u16);
 
-/// To the Forwarder: offer a port. The answer is whether the offer was saved for later runs.
+/// To the Forwarder: offer a port. The answer is the offer in force, and whether it was saved for
+/// later runs.
 #[derive(Message)]
-#[rtype(result = "Result<bool, Refused>")]
-pub struct AddOffer(pub PortOffer);
+#[rtype(result = "Result<(PortOffer, bool), Refused>")]
+pub struct AddOffer {
+    pub offer: PortOffer,
+    /// Whether the nodes of an earlier offer of the port keep it.
+    pub keeps_earlier: bool,
+}
 
 /// To the Forwarder: withdraw the offer of a port.
 #[derive(Message)]

@@ -167,9 +167,8 @@ async fn offer(context: web::Data<ApiContext>, body: web::Json<AskOffer>) -> Ans
     let offer = PortOffer::to_nodes(&service, peers).map_err(|error| {
         Failure::usage(error.to_string(), "write 22, printer.lan:631 or 8080=router.lan:80")
     })?;
-    let offer = if add { with_earlier_nodes(&context, offer).await? } else { offer };
-    let saved = context.ask(AddOffer(offer.clone())).await?;
-    let saved = saved.map_err(|refused| Failure::refused("cannot offer the port", refused))?;
+    let added = context.ask(AddOffer { offer, keeps_earlier: add }).await?;
+    let (offer, saved) = added.map_err(|why| Failure::refused("cannot offer the port", why))?;
     let view = context.view();
     answer(Offered {
         port: offer.port(),
@@ -177,18 +176,6 @@ async fn offer(context: web::Data<ApiContext>, body: web::Json<AskOffer>) -> Ans
         to: offer.names(|id| view.name(id)),
         node: view.name(&context.facts.id),
         saved,
-    })
-}
-
-async fn with_earlier_nodes(context: &ApiContext, offer: PortOffer) -> Result<PortOffer, Failure> {
-    let mut rows = context.ask(ForwardsWanted).await?.offers.into_iter();
-    let Some(OfferRow { offer: earlier, .. }) = rows.find(|row| row.offer.port() == offer.port())
-    else {
-        return Ok(offer);
-    };
-    offer.joined(&earlier).ok_or_else(|| {
-        let why = format!("port {} leads to {} already", offer.port(), earlier.service());
-        Failure::usage(why, "stop that offer first, or write 8080=router.lan:80 for another number")
     })
 }
 

@@ -259,7 +259,7 @@ answers!(
 );
 answers!(CloseForward, |fake, m| format!("close forward {}", m.0), fake.result(()));
 answers!(ForwardsWanted, |_fake, _m| "forwards".into(), samples::forwards());
-answers!(AddOffer, |fake, m| format!("offer {}", m.0), fake.result(true));
+answers!(AddOffer, |fake, m| format!("offer {}", m.offer), fake.result((m.offer, true)));
 answers!(WebUiAccess, |fake, m| format!("web ui {m:?}"), fake.result(vec![id(2)]));
 answers!(StopOffer, |fake, m| format!("stop offer {}", m.0), fake.result(()));
 answers!(
