@@ -10,7 +10,7 @@ use kith_text::program::KITH;
 use serde::Deserialize;
 
 use super::export::{self, svg};
-use super::obstacle::Obstacle;
+use super::obstacle::{Obstacle, missing_relays};
 use super::shapes::commands::Ready;
 use super::shapes::peers::Peers;
 use super::shapes::{self, Graph, Health, Path, Status, Why};
@@ -248,11 +248,12 @@ async fn why(context: web::Data<ApiContext>, named: web::Path<Named>) -> Answer<
         Some(Evidence { at_ms: node.since_ms, text })
     });
     let state = node.map_or(shapes::NodeState::Unknown, |n| n.state.into());
+    let row = rows.iter().find(|row| row.id == Some(peer));
     answer(Why {
         id: HexId(peer),
         label: view.label(&peer).to_owned(),
         state,
-        obstacle: Obstacle::of(state, rows.iter().find(|row| row.id == Some(peer))),
+        obstacle: Obstacle::of(state, row, &missing_relays(&view, peer)),
         evidence: outdated.into_iter().chain(evidence).collect(),
     })
 }

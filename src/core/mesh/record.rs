@@ -12,6 +12,7 @@ use kith_base::wire::bounded::{Blob, List, Text};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::ip_scope::is_public;
 use super::{NodeId, Ver};
 
 /// Maximum length of a label, bytes of UTF-8.
@@ -89,6 +90,11 @@ impl Card {
     pub fn hosts(&self) -> impl Iterator<Item = &str> {
         let hosts = self.tags.split(' ').filter_map(|tag| tag_value(tag, HOST_TAG));
         hosts.take(HOSTS_MAX).filter(|host| is_host(host))
+    }
+
+    /// Whether the node names a host or a public address.
+    pub fn is_reachable_from_afar(&self) -> bool {
+        self.hosts().next().is_some() || self.addrs.iter().any(|addr| is_public(addr.ip()))
     }
 
     /// The port that the node listens on. Unlike its addresses, this is known before its first link.

@@ -13,7 +13,6 @@ use kith_base::text::program::KITH;
 use super::addresses::is_dialable;
 use super::known_peers::KnownPeer;
 use super::{CloseReason, Effect, PeerProblem, Peers};
-use crate::ip_scope::is_public;
 use crate::record::Card;
 use crate::view::{NodeState, NodeView};
 use crate::{NodeId, Time};
@@ -43,10 +42,6 @@ impl AbsentMembers {
     }
 }
 
-fn is_reachable_from_afar(card: &Card) -> bool {
-    card.hosts().next().is_some() || card.addrs.iter().any(|addr| is_public(addr.ip()))
-}
-
 impl Peers {
     /// Takes the offline members from the directory, the latest contact first.
     pub(super) fn absent_changed(
@@ -57,7 +52,7 @@ impl Peers {
     ) {
         let public = absent.iter().filter(|node| {
             let known = self.known.get(&node.id);
-            is_reachable_from_afar(&node.card) || known.is_some_and(|peer| peer.addrs.is_public())
+            node.card.is_reachable_from_afar() || known.is_some_and(|peer| peer.addrs.is_public())
         });
         let vanished = absent.iter().filter(|node| node.state != NodeState::Left);
         let recent = absent.iter().take(RECENT_MAX).chain(vanished.take(RECENT_MAX));
