@@ -39,7 +39,7 @@ modules! {
     folders::history, folders::hosting, folders::ignore, folders::leftovers, folders::list,
     folders::listing, folders::matching, folders::membership, folders::offering, folders::offers,
     folders::options, folders::past, folders::preview, folders::replicas, folders::resolving,
-    folders::restoring_many, folders::roster, folders::selection, folders::sharing, folders::wait,
+    folders::roster, folders::selection, folders::sharing, folders::wait,
     forwards,
     health::routes,
     hooks,

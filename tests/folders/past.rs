@@ -21,9 +21,12 @@ fn names(listing: &Value) -> Vec<String> {
 
 fn restore_all(machine: &Machine, paths: &[&str], at_ms: Option<u64>) -> Value {
     let paths = Vec::from_iter(paths.iter().map(|path| machine.path(path)));
-    let body = json!({ "paths": paths, "at_ms": at_ms });
-    let route = "POST /api/v1/folders/restore-all";
-    let answer = control::request(&machine.at("state"), route, Some(&body));
+    restore(machine, &json!({ "path": paths[0], "more_paths": paths[1..], "at_ms": at_ms }))
+}
+
+fn restore(machine: &Machine, ask: &Value) -> Value {
+    let route = "POST /api/v1/folders/restore";
+    let answer = control::request(&machine.at("state"), route, Some(ask));
     answer.unwrap().into_body().read_json().unwrap()
 }
 
@@ -111,4 +114,119 @@ fn the_restore_of_a_renamed_directory_says_so() {
     sync(&[&desk, &nas]);
     let refused = desk.try_folder(&["restore", "notes/old"]).stderr;
     assert!(refused.contains("moved or renamed"), "{refused}");
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn the_matches_of_a_pattern_are_one_restore_with_one_undo() {
+    let [desk, nas] = sharing(["desk", "nas"]);
+    let paths = ["a.txt", "b.txt", "c.md"];
+    paths.iter().for_each(|path| desk.write(path, "one"));
+    sync(&[&desk, &nas]);
+    paths.iter().for_each(|path| nas.write(path, "two"));
+    sync(&[&nas, &desk]);
+    let told = desk.folder(&["restore", "notes/*.txt"]);
+    assert_eq!(texts(&desk.files()), ["one", "one", "two"]);
+    let (_, undo) = told.split_once("replaced 2 existing files; to undo that: ").expect(&told);
+    assert!(undo.contains("/*.txt'"), "{undo}");
+    let at = undo.split_whitespace().last().unwrap();
+    desk.folder(&["restore", "notes/*.txt", "--at", at]);
+    assert_eq!(texts(&desk.files()), ["two"; 3]);
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_selected_path_that_is_not_kept_here_fails_once_and_stops_no_other() {
+    let [desk, lap] = on_demand(["desk", "lap"], &[("far", b"1"), ("near/a", b"1"), ("z", b"1")]);
+    lap.folder(&["include", "notes/near"]);
+    sync(&[&desk, &lap]);
+    desk.sh("cd notes; rm far near/a");
+    sync(&[&desk, &lap]);
+    let done = restore_all(&lap, &["far", "near/a"], None);
+    assert_eq!((&done["restored"], &done["failed"]), (&json!(1), &json!(1)), "{done}");
+    assert_eq!(column(&done["failures"], "path"), ["far"]);
+    assert_eq!((lap.read("near/a").as_deref(), lap.read("far")), (Some("1"), None));
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn a_freed_file_stays_in_the_past_that_only_this_device_has_seen() {
+    let [desk, nas] = sharing(["desk", "nas"]);
+    nas.folder(&["pause", "notes"]);
+    let before = moment();
+    for path in ["kept", "solo"] {
+        desk.write(path, "one");
+    }
+    wait_until("the scan", || desk.status()["files"] == 2);
+    let at_ms = moment();
+    let then = format!("&at_ms={at_ms}");
+    nas.folder(&["resume", "notes"]);
+    sync(&[&desk, &nas]);
+    let has_the_past = || {
+        for machine in [&desk, &nas] {
+            assert_eq!(names(&past(machine, "", &then)), ["kept", "solo"]);
+            assert!(names(&past(machine, "", &format!("&at_ms={before}"))).is_empty());
+            assert!(names(&past(machine, "", "")).is_empty(), "nothing is deleted");
+        }
+    };
+    desk.folder(&["free", "notes/solo"]);
+    has_the_past();
+    let while_freed = format!("&at_ms={}", moment());
+    desk.folder(&["include", "notes/solo"]);
+    sync(&[&desk, &nas]);
+    has_the_past();
+    assert_eq!(names(&past(&desk, "", &while_freed)), ["kept", "solo"]);
+
+    desk.folder(&["free", "notes/solo"]);
+    nas.write("solo", "two");
+    sync(&[&nas, &desk]);
+    desk.folder(&["include", "notes/solo"]);
+    sync(&[&desk, &nas]);
+    // The only copy was overwritten, which the restore must not pass over in silence.
+    let done = restore_all(&desk, &["kept", "solo"], Some(at_ms));
+    assert_eq!((&done["unchanged"], &done["failed"]), (&json!(1), &json!(1)), "{done}");
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn the_time_of_a_conflict_shows_both_sides_after_its_resolution() {
+    let [desk, nas] = sharing(["desk", "nas"]);
+    let paths = ["a", "b"];
+    paths.iter().for_each(|path| desk.write(path, "base"));
+    sync(&[&desk, &nas]);
+    nas.folder(&["pause", "notes"]);
+    for path in paths {
+        desk.write(path, "on the desk");
+        nas.write(path, "on the nas");
+    }
+    nas.folder(&["resume", "notes"]);
+    sync(&[&desk, &nas]);
+    let then = format!("&at_ms={}", moment());
+    let listing = past(&desk, "", &then);
+    assert_eq!(listing["files"], 4);
+    desk.folder(&["resolve", "notes/a", "--keep", "copy"]);
+    desk.folder(&["resolve", "notes/b", "--keep", "current"]);
+    sync(&[&desk, &nas]);
+    assert_eq!(past(&desk, "", &then), listing);
+}
+
+#[test]
+#[ignore = "full: slow"]
+fn an_undo_leaves_later_edits_of_the_files_that_the_restore_did_not_replace() {
+    let [desk, nas] = sharing(["desk", "nas"]);
+    let paths = ["deleted", "dir/same", "replaced"];
+    paths.iter().for_each(|path| desk.write(path, "one"));
+    sync(&[&desk, &nas]);
+    let then = moment();
+    desk.sh("cd notes; rm deleted; printf two >replaced");
+    sync(&[&desk, &nas]);
+    let done = restore_all(&desk, &["deleted", "dir", "replaced"], Some(then));
+    sync(&[&desk, &nas]);
+    nas.write("dir/same", "later");
+    sync(&[&nas, &desk]);
+    let more_paths = [desk.path("dir"), desk.path("replaced")];
+    let ask = json!({ "path": desk.path("deleted"), "more_paths": more_paths, "undo_ms": done["undo_ms"] });
+    let undone = restore(&desk, &ask);
+    assert_eq!((&undone["restored"], &undone["failed"]), (&json!(1), &json!(0)), "{undone}");
+    assert_eq!(paths.map(|path| desk.read(path).unwrap()), ["one", "later", "two"]);
 }

@@ -6,7 +6,7 @@ use actix::{Context, Handler};
 use kith_folders::FolderId;
 use kith_folders::event::{Answer, Command, Event};
 use kith_folders::index::FolderPath;
-use kith_folders::restore::{FolderRefusal, Past, RestoreReport, Versions};
+use kith_folders::restore::{FolderRefusal, Past, PathSet, RestoreReport, Versions};
 use kith_folders::scan::WatchReport;
 use kith_folders::switches::SwitchChanges;
 use kith_store::folders::{AddError, Conflict, Folder, FolderStore};
@@ -316,14 +316,15 @@ impl Handler<RestoreFile> for Folders {
 
     fn handle(
         &mut self,
-        RestoreFile { path, options }: RestoreFile,
+        RestoreFile { path, more, options }: RestoreFile,
         ctx: &mut Context<Self>,
     ) -> Self::Result {
         self.with_folder(&path, ctx, |actor, folder, path, caller, ctx| {
             let result = |answer: Answer| {
                 if let Answer::Restored(report) = answer { Some(report) } else { None }
             };
-            actor.command(folder.key.id(), Command::Restore(path, options), caller, result, ctx);
+            let command = Command::Restore(PathSet::new(path, more), options);
+            actor.command(folder.key.id(), command, caller, result, ctx);
         })
     }
 }

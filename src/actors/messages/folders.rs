@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use actix::Message;
 use kith_folders::browsing::search::Search;
 use kith_folders::filter::Selection;
+use kith_folders::index::FolderPath;
 use kith_folders::problem::FolderProblem;
 use kith_folders::restore::{Past, PastQuery, RestoreOptions, RestoreReport, Versions};
 use kith_folders::sharing::{self, FolderGrant, ShareCommand, ShareError, SharePlan, ShareRow};
@@ -107,6 +108,8 @@ pub struct AcceptFolder {
 pub struct RestoreFile {
     /// The path, absolute.
     pub path: PathBuf,
+    /// Further paths in the same folder.
+    pub more: Vec<FolderPath>,
     pub options: RestoreOptions,
 }
 

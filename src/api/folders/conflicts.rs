@@ -262,7 +262,7 @@ async fn fetch(
     let area = on_disk(move || MergeArea::cleared(&root)).await?;
     let to = Some(path_text(area.path()));
     let options = RestoreOptions { select: Select::Number(number), to, dry_run: false };
-    let message = RestoreFile { path: conflict.path.clone(), options };
+    let message = RestoreFile { path: conflict.path.clone(), more: Vec::new(), options };
     let report = context.ask_patiently(message).await;
     let report = report.map_err(|_| Unmerged::Unreadable("the daemon is stopping".into()))??;
     if let Some((_, why)) = report.failures.into_iter().next() {

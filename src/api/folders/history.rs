@@ -21,6 +21,7 @@ use super::content::{content_id, media_type};
 use super::restoring::Restore;
 use super::shapes::FolderMember;
 use crate::base::answers::{Answer, answer};
+use crate::base::bodies::PATHS_BODY_BYTES_MAX;
 use crate::base::context::ApiContext;
 use crate::base::failure::Failure;
 use crate::base::local_path::{absolute, expand_home};
@@ -38,7 +39,7 @@ operations! {
     ///
     /// Without `version`, `at_ms` and `removed`, a file gets its previous version, and a directory gets its deleted files back.
     /// Nothing is lost: replaced files go to the history. The response comes when the files are on the disk.
-    restore_file: post "/api/v1/folders/restore" (AskRestore) -> Restored, uninterrupted;
+    restore_file: post "/api/v1/folders/restore" (AskRestore) -> Restored, uninterrupted, body_max(PATHS_BODY_BYTES_MAX);
         [tag = "files"] 200 "what was restored, and what failed", 409 "nothing could be restored";
     /// Lists the versions of a file, or of the files below a directory
     folder_versions: get "/api/v1/folders/versions" -> FolderVersions, patient;
@@ -55,6 +56,10 @@ operations! {
 pub struct AskRestore {
     /// The absolute path of a file, a directory or a whole folder. It need not exist.
     pub path: String,
+    /// Further paths in the same folder. One that is refused counts as failed, and stops no other.
+    /// With `to`, that directory stands for the deepest one around all paths.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub more_paths: Vec<String>,
     /// Restore the version of a file with this number, as `GET folders/versions` lists it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u32>,
@@ -64,6 +69,9 @@ pub struct AskRestore {
     /// Restore the state at this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<PastTime>,
+    /// Bring back only the files that a restore has replaced: the `undo_ms` of its response.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo_ms: Option<u64>,
     /// Undo what removed devices have changed after their removal. Files that they added go to the history. If there
     /// is nothing to undo, all counts in the response are 0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -239,7 +247,7 @@ async fn restore_file(
     answer(restore(&context, &body).await?)
 }
 
-pub(super) async fn restore(context: &ApiContext, body: &AskRestore) -> Result<Restored, Failure> {
+async fn restore(context: &ApiContext, body: &AskRestore) -> Result<Restored, Failure> {
     let to = body.to.as_deref().map(absolute).transpose()?;
     let mut select = selection(body)?;
     let restore = Restore::prepare(context, body).await?;
@@ -251,7 +259,7 @@ pub(super) async fn restore(context: &ApiContext, body: &AskRestore) -> Result<R
     }
     let options =
         RestoreOptions { select, to: to.as_deref().map(path_text), dry_run: body.dry_run };
-    let message = RestoreFile { path: absolute(&body.path)?, options };
+    let message = RestoreFile { path: absolute(&body.path)?, more: restore.more.clone(), options };
     let labels = Labels::of(context).await?;
     let report = match context.ask_patiently(message).await? {
         Ok(report) => report,
@@ -295,29 +303,26 @@ pub(super) async fn restore(context: &ApiContext, body: &AskRestore) -> Result<R
 }
 
 fn selection(ask: &AskRestore) -> Result<Select, Failure> {
-    if let Some(id) = &ask.id {
-        if ask.version.is_some() || ask.at_ms.is_some() || ask.removed {
-            return Err(Failure::usage(
-                "id conflicts with version, at_ms and removed",
-                "send only one",
-            ));
-        }
-        return u64::from_str_radix(id, 16).map(Select::Id).map_err(|_| {
-            Failure::usage("this is not the id of a version", "take one from the list of versions")
-        });
-    }
-    match (ask.version, ask.at_ms.as_ref().map(PastTime::unix_ms).transpose()?) {
-        (None, None) if ask.removed => Ok(Select::BeforeRemoval),
-        _ if ask.removed => {
-            Err(Failure::usage("removed conflicts with version and at_ms", "send only one"))
-        }
-        (Some(_), Some(_)) => Err(Failure::usage("version and at_ms conflict", "send only one")),
-        (Some(number), None) => Ok(Select::Number(number)),
-        (None, Some(at_ms)) if at_ms > unix_ms() + CLOCK_SLACK_MS => {
+    let id = ask.id.as_ref().map(|id| u64::from_str_radix(id, 16)).transpose().map_err(|_| {
+        Failure::usage("this is not the id of a version", "take one from the list of versions")
+    })?;
+    let at_ms = ask.at_ms.as_ref().map(PastTime::unix_ms).transpose()?;
+    let chosen = [
+        ask.version.map(Select::Number),
+        id.map(Select::Id),
+        at_ms.map(Select::At),
+        ask.undo_ms.map(Select::Undo),
+        ask.removed.then_some(Select::BeforeRemoval),
+    ];
+    match Vec::from_iter(chosen.into_iter().flatten())[..] {
+        [] => Ok(Select::Previous),
+        [Select::At(at_ms)] if at_ms > unix_ms() + CLOCK_SLACK_MS => {
             Err(Failure::usage("that time is in the future", "choose an earlier time"))
         }
-        (None, Some(at_ms)) => Ok(Select::At(at_ms)),
-        (None, None) => Ok(Select::Previous),
+        [one] => Ok(one),
+        _ => {
+            Err(Failure::usage("version, id, at_ms, undo_ms and removed conflict", "send only one"))
+        }
     }
 }
 

@@ -34,7 +34,6 @@ mod reader;
 pub(super) mod replicas;
 pub(super) mod resolving;
 mod restoring;
-pub(super) mod restoring_many;
 pub(super) mod roster;
 pub(super) mod selection;
 mod shapes;

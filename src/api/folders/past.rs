@@ -3,7 +3,7 @@
 use actix_web::web;
 use kith_actors::messages::PastWanted;
 use kith_folders::browsing::listing::{Item, Order};
-use kith_folders::restore::{Past, PastQuery};
+use kith_folders::restore::{EXPIRED, Past, PastQuery};
 use kith_store::local_files::page::LocalItemKind;
 use kith_store::unix_ms;
 use kith_text::quantity;
@@ -129,9 +129,7 @@ fn gaps(past: &Past) -> impl Iterator<Item = String> {
     let unavailable = quantity(past.unavailable, "further file");
     [
         (past.unavailable > 0).then(|| format!("no device within reach has {unavailable}")),
-        past.is_expired.then(|| {
-            "no history within reach is complete for that time, so files may be missing".into()
-        }),
+        past.is_expired.then(|| EXPIRED.into()),
         past.more.then(|| "there are more entries; use the search".into()),
     ]
     .into_iter()

@@ -2,27 +2,29 @@
 
 use std::path::Path;
 
-use kith_actors::messages::{FindPath, FolderAction, FoundPath, Refused};
+use kith_actors::messages::{FolderAction, FoundPath, Refused};
 use kith_folders::copies::FolderActivity;
-use kith_folders::index::is_within;
-use kith_folders::restore::FolderRefusal;
+use kith_folders::index::FolderPath;
+use kith_folders::restore::{FolderRefusal, PathSet};
 use kith_text::program::KITH;
 use kith_text::{first_few, in_shell, quantity};
 
 use super::control::act;
 use super::history::{AskRestore, Restored};
 use super::list::{described, shown};
+use super::matching::in_one_folder;
 use super::shapes::{Folder, FolderMember, FolderStop, MemberProgress};
 use super::wait::{AskFolderWait, WAIT_TIMEOUT_MS_MAX, wait};
 use crate::base::context::ApiContext;
 use crate::base::failure::Failure;
-use crate::base::local_path::absolute;
 
 /// One request for a restore.
 pub(super) struct Restore<'a> {
     context: &'a ApiContext,
     ask: &'a AskRestore,
     found: FoundPath,
+    /// Where the further paths are in the folder.
+    pub more: Vec<FolderPath>,
     /// Whether the folder's directory was missing, and has been fetched again, or would be.
     pub is_recreated: bool,
 }
@@ -30,9 +32,10 @@ pub(super) struct Restore<'a> {
 impl<'a> Restore<'a> {
     /// Fails if the folder does not run, and cannot be fetched again.
     pub async fn prepare(context: &'a ApiContext, ask: &'a AskRestore) -> Result<Self, Failure> {
-        let found = context.ask_patiently(FindPath(absolute(&ask.path)?)).await?;
-        let found = found.map_err(|refused| refusal(ask, refused.why))?;
-        let mut restore = Restore { context, ask, found, is_recreated: false };
+        let texts = [std::slice::from_ref(&ask.path), &ask.more_paths].concat();
+        let (found, mut more) = in_one_folder(context, &texts, cannot_restore).await?;
+        more.remove(0);
+        let mut restore = Restore { context, ask, found, more, is_recreated: false };
         let folder = restore.folder().await?;
         let sources = Vec::from_iter(folder.members.iter().filter(|one| one.is_in_reach()));
         let may_recreate = ask.recreate && ask.to.is_none() && !sources.is_empty();
@@ -80,8 +83,8 @@ impl<'a> Restore<'a> {
         }
         let folder = self.folder().await?;
         let private = folder.excluded.iter().chain(&folder.withheld);
-        let below =
-            private.filter(|path| **path != *self.found.path && is_within(path, &self.found.path));
+        let paths = PathSet::new(self.found.path.clone(), self.more.clone());
+        let below = private.filter(|path| **path != **paths.top() && paths.covers(path));
         let lacking = Vec::from_iter(
             below.map(|path| Path::new(&folder.path).join(path).display().to_string()),
         );
@@ -109,7 +112,11 @@ impl<'a> Restore<'a> {
 }
 
 fn refusal(ask: &AskRestore, why: String) -> Failure {
-    Failure::refused(&format!("cannot restore {}", ask.path), Refused { why })
+    Failure::refused(&cannot_restore(&ask.path), Refused { why })
+}
+
+fn cannot_restore(path: &str) -> String {
+    format!("cannot restore {path}")
 }
 
 /// How a directory gets old versions. `dir` is quoted for a shell.

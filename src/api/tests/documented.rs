@@ -243,7 +243,6 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/folders/ticket", json!({"folder": "notes"})),
         ("/api/v1/folders/leave", json!({"folder": "notes"})),
         ("/api/v1/folders/key", json!({"folder": "notes"})),
-        ("/api/v1/folders/restore-all", json!({"paths": ["/srv/notes/todo.txt"]})),
         ("/api/v1/folders/restore", json!({"path": "/srv/notes/todo.txt"})),
         ("/api/v1/folders/resolve", json!({"path": "/srv/notes/todo.txt", "keep": "copy"})),
         ("/api/v1/folders/share", json!({"folder": "notes", "with": ["bob"]})),

@@ -79,17 +79,20 @@ pub fn log(
 pub fn restore(client: &Client, args: &RestoreArgs, recreate: bool) -> Result<(), CliError> {
     let ask = AskRestore {
         path: String::new(),
+        more_paths: Vec::new(),
         removed: args.removed,
         version: args.version,
         id: args.id.clone(),
-        // All paths are restored to one moment.
+        // All folders are restored to one moment.
         at_ms: args.at.as_deref().map(time_ms).transpose()?.map(Into::into),
+        undo_ms: None,
         to: args.to.as_deref().map(absolute).transpose()?,
         recreate,
         dry_run: args.dry_run,
     };
-    let restore = |path, heading: &str| {
-        restore_path(client, &AskRestore { path, ..ask.clone() }, heading, args.json)
+    let restore = |typed: &str, mut more_paths: Vec<String>, heading: &str| {
+        let ask = AskRestore { path: more_paths.remove(0), more_paths, ..ask.clone() };
+        restore_paths(client, &ask, (typed, heading), args.json)
     };
     let has_found = match &args.path {
         Some(path) if args.from_read_only => {
@@ -100,12 +103,10 @@ pub fn restore(client: &Client, args: &RestoreArgs, recreate: bool) -> Result<()
             );
         }
         Some(path) => {
-            let mut has_found = false;
-            let paths = matching::all(client, path)?.into_iter();
-            CliError::gravest(paths.map(|path| restore(path, "").map(|found| has_found |= found)))?;
-            has_found
+            let typed = path_or_name(client, path)?;
+            restore(&typed, matching::all(client, path)?, "")?
         }
-        None => restore_all(client, restore)?,
+        None => restore_all(client, |path, heading| restore(&path, vec![path.clone()], heading))?,
     };
     if !has_found {
         let why = "nothing is reported as changed by a removed device".into();
@@ -136,11 +137,12 @@ fn restore_all(
     result
 }
 
-/// Returns false, and prints nothing, if `--removed` finds nothing here.
-fn restore_path(
+/// Returns false, and prints nothing, if `--removed` finds nothing here. `typed`: the path or
+/// pattern that stands for the paths.
+fn restore_paths(
     client: &Client,
     ask: &AskRestore,
-    heading: &str,
+    (typed, heading): (&str, &str),
     json: bool,
 ) -> Result<bool, CliError> {
     let reply = client.reply(&op::restore_file(ask))?;
@@ -149,7 +151,9 @@ fn restore_path(
     if ask.removed && paths == 0 {
         return Ok(false);
     }
-    print_answer(&reply, json, |report| format!("{heading}{}", table::restored(ask, report)))?;
+    print_answer(&reply, json, |report| {
+        format!("{heading}{}", table::restored(ask, typed, report))
+    })?;
     if !json {
         report.consequences.iter().for_each(|line| print_note(&format!("warning: {line}")));
     }

@@ -29,7 +29,9 @@ use super::replica::disk::Disks;
 use super::replica::job::{Done, ReplicaJob};
 use super::replica::protocol::ReplicaError;
 use super::replica::status::{ReplicaCommand, VerifyReport};
-use super::restore::{FolderRefusal, Past, PastQuery, RestoreOptions, RestoreReport, Versions};
+use super::restore::{
+    FolderRefusal, Past, PastQuery, PathSet, RestoreOptions, RestoreReport, Versions,
+};
 pub use super::scan::Found;
 use super::scan::{ScanConditions, ScanReport, Scope, WatchReport};
 use super::sharing::{ShareBook, ShareCommand, ShareError};
@@ -81,7 +83,7 @@ pub enum Command {
     /// List a directory as it was, or its deleted files.
     Past(FolderPath, PastQuery),
     /// Restore versions at and below a path.
-    Restore(FolderPath, RestoreOptions),
+    Restore(PathSet, RestoreOptions),
     /// Act on an encrypted replica.
     Replica(NodeId, ReplicaCommand),
 }

@@ -27,12 +27,20 @@ pub enum Fate {
     Discarded,
     /// It has not ended: this is the member's current file.
     Current,
+    /// This device stopped syncing the path, for example to free its space. The state may have gone
+    /// on elsewhere, so the record says only that it existed until then.
+    Parked,
 }
 
 impl Fate {
     /// Whether nothing was at the path afterwards.
     pub fn left_nothing(self) -> bool {
         matches!(self, Fate::Deleted | Fate::Moved)
+    }
+
+    /// Whether the state is known to have ended.
+    pub fn is_end(self) -> bool {
+        !matches!(self, Fate::Current | Fate::Parked)
     }
 }
 
@@ -49,6 +57,14 @@ pub struct HistoryRecord {
     pub until_ms: u64,
     /// Why it ended.
     pub fate: Fate,
+}
+
+impl HistoryRecord {
+    /// Whether it tells anything about a time, or without one, about earlier versions.
+    pub fn is_evidence(&self, at_ms: Option<u64>) -> bool {
+        self.fate != Fate::Parked
+            || at_ms.is_some_and(|at_ms| (self.since_ms..self.until_ms).contains(&at_ms))
+    }
 }
 
 /// A record with its path.

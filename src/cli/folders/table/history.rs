@@ -124,7 +124,7 @@ pub fn folder_log(log: &FolderLog, zone: &TimeZone, style: TerminalStyle) -> Str
     table.lines()
 }
 
-pub fn restored(ask: &AskRestore, report: &Restored) -> String {
+pub fn restored(ask: &AskRestore, typed: &str, report: &Restored) -> String {
     let mut text = headline(ask, report);
     let most = if ask.dry_run { usize::MAX } else { RESTORED_SHOWN };
     let shown = report.files.len().min(most);
@@ -162,13 +162,13 @@ pub fn restored(ask: &AskRestore, report: &Restored) -> String {
             Some(ms) => {
                 format!(
                     "replaced {files}; to undo that: {}\n",
-                    command(&restore_command(&ask.path, ms))
+                    command(&restore_command(typed, ms))
                 )
             }
             None => format!("{files} would be replaced and kept in the history\n"),
         };
     } else if let Some(ms) = report.undo_ms {
-        text += &format!("to undo that: {}\n", command(&restore_command(&ask.path, ms)));
+        text += &format!("to undo that: {}\n", command(&restore_command(typed, ms)));
     }
     text
 }
@@ -326,16 +326,7 @@ mod tests {
 
     #[test]
     fn a_restore_names_failures_and_the_command_that_undoes_it() {
-        let ask = AskRestore {
-            id: None,
-            path: "/srv/bob's notes".into(),
-            version: None,
-            at_ms: None,
-            removed: false,
-            recreate: false,
-            to: None,
-            dry_run: false,
-        };
+        let ask = AskRestore::default();
         let report = Restored {
             restored: 3,
             bytes: 27,
@@ -349,7 +340,7 @@ mod tests {
             undo_ms: Some(AT_MS),
             ..Restored::default()
         };
-        insta::assert_snapshot!(restored(&ask, &report), @r#"
+        insta::assert_snapshot!(restored(&ask, "/srv/bob's notes", &report), @r#"
         restored 3 files (27 B); 5 paths already in that state
           to\ndo (version 1, 9 B)
           and 2 more

@@ -14,7 +14,7 @@ use crate::contact::Urgency;
 use crate::event::{Answer, Command, Reader};
 use crate::history::HistoryPage;
 use crate::index::{FolderPath, Row};
-use crate::restore::{FolderRefusal, RestoreOptions};
+use crate::restore::{FolderRefusal, PathSet, RestoreOptions};
 use crate::state::Dismissal;
 use crate::status::MassChange;
 
@@ -51,7 +51,7 @@ impl Folder {
                 self.recheck(turn);
                 turn.answer(job, Ok(Answer::Done(count)));
             }
-            Command::Versions(path) => self.begin_job(job, path, None, turn),
+            Command::Versions(path) => self.begin_job(job, path.into(), None, turn),
             Command::Find(path, search) => {
                 self.await_members(Urgency::Job, turn);
                 self.restores.begin_search(job, path, search, turn.now);
@@ -60,7 +60,7 @@ impl Folder {
                 self.await_members(Urgency::Job, turn);
                 self.restores.begin_past(job, path, query, turn.now);
             }
-            Command::Restore(path, options) => self.begin_job(job, path, Some(options), turn),
+            Command::Restore(paths, options) => self.begin_job(job, paths, Some(options), turn),
             Command::Rescan { .. } | Command::CatchUp | Command::Confirm | Command::Revert => {
                 self.replicas.hurry();
                 self.scan_for(job, command, turn)
@@ -71,7 +71,7 @@ impl Folder {
     fn begin_job(
         &mut self,
         number: u64,
-        path: FolderPath,
+        paths: PathSet,
         options: Option<RestoreOptions>,
         turn: &mut Turn,
     ) {
@@ -79,7 +79,7 @@ impl Folder {
         if options.is_some() {
             self.schedule.pacing.release_all(turn.now);
         }
-        self.restores.begin(number, path, options, turn.now);
+        self.restores.begin(number, paths, options, turn.now);
     }
 
     /// Takes each restore to its next step, if it is ready for that.

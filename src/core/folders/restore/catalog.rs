@@ -1,9 +1,9 @@
 //! The histories of this node and its members, merged.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::{Included, Unbounded};
 
 use kith_mesh::NodeId;
-use kith_pieces::names::check_path;
 
 use super::snapshot::Snapshot;
 use super::{FileVersion, FolderRefusal, LISTED_MAX, Timelines, Versions};
@@ -107,7 +107,7 @@ impl Catalog {
         }
     }
 
-    /// Adds a record, if it is at or below `scope`. The local ones must come first.
+    /// Adds a record with a checked path at or below `scope`. The local ones must come first.
     pub fn add(
         &mut self,
         scope: &str,
@@ -116,7 +116,7 @@ impl Catalog {
     ) -> Result<(), FolderRefusal> {
         let kind = &listed.record.seen.kind;
         let valid = kind.is_live() && kind.content().is_none_or(|content| content.is_valid());
-        if !valid || !is_within(&listed.path, scope) || check_path(&listed.path).is_err() {
+        if !valid {
             return Ok(());
         }
         if *listed.path == *scope {
@@ -207,7 +207,7 @@ impl Catalog {
                 known = true;
             }
         }
-        if !known && record.fate != Fate::Current && (trusted || self.unvouched < UNVOUCHED_MAX) {
+        if !known && record.fate.is_end() && (trusted || self.unvouched < UNVOUCHED_MAX) {
             self.unvouched += usize::from(!trusted);
             record.until_ms = record.until_ms.saturating_sub_signed(ahead_ms);
             let holders = Vec::from_iter(available.then_some(id));
@@ -241,6 +241,16 @@ impl Catalog {
             candidates.sort_by_key(|candidate| candidate.record.until_ms);
             !candidates.is_empty()
         });
+    }
+
+    /// The paths at and below `scope` that have earlier versions, in order.
+    pub(super) fn within<'a>(
+        &'a self,
+        scope: &'a str,
+    ) -> impl Iterator<Item = (&'a FolderPath, &'a Vec<RestoreCandidate>)> {
+        let later = self.paths.range::<str, _>((Included(scope), Unbounded));
+        let alike = later.take_while(move |(path, _)| path.starts_with(scope));
+        alike.filter(move |(path, _)| is_within(path, scope))
     }
 
     /// All earlier versions of a path, oldest first.

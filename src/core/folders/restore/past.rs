@@ -69,8 +69,7 @@ impl Past {
         };
         let mut lister = Lister::with_capacity(&list, ITEMS_MAX);
         let mut past = Past::default();
-        for path in paths_below(catalog, index, scope) {
-            let row = index.get(&path);
+        for (path, row) in paths_below(catalog, index, scope) {
             let unkept = catalog.elsewhere.get(&path);
             let choice = match query.at_ms {
                 Some(at_ms) => {

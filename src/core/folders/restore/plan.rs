@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use itertools::{Either, Itertools};
+use itertools::{Either, EitherOrBoth, Itertools};
 
 use super::catalog::{Catalog, RestoreCandidate, describe_current};
-use super::snapshot::{Snapshot, Then};
+use super::snapshot::Then;
 use super::{FileVersion, FolderRefusal, LISTED_MAX, RestoreOptions, RestoreReport, Select};
 use crate::entry::Kind;
 use crate::history::Fate;
@@ -39,6 +39,14 @@ impl RestorePlan {
     pub fn relative<'a>(&self, path: &'a str) -> &'a str {
         path.get(self.prefix..).unwrap_or_default()
     }
+}
+
+/// A plan, and what is not in it.
+pub struct Planned {
+    pub plan: RestorePlan,
+    pub report: RestoreReport,
+    /// The paths that a removed node has changed, and that are as before already.
+    pub undone: BTreeSet<FolderPath>,
 }
 
 impl RestoreReport {
@@ -90,31 +98,34 @@ pub(super) enum Choice<'a> {
     Unvouched,
 }
 
-/// Plans a restore of `scope`. The report counts the paths that are not in the plan. `tracked_since_ms`: since when this
-/// node has a history.
-pub fn plan(
+/// Adds the restore of `scope` to a plan. `tracked_since_ms`: since when this node has a history.
+pub fn add_to_plan(
+    Planned { plan, report, .. }: &mut Planned,
     catalog: &Catalog,
     index: &Index,
     scope: &FolderPath,
     options: &RestoreOptions,
     tracked_since_ms: u64,
-) -> Result<(RestorePlan, RestoreReport), FolderRefusal> {
+) -> Result<(), FolderRefusal> {
     let is_file = is_file(catalog, index, scope);
     let paths = match is_file {
-        true => Either::Left(std::iter::once(scope.clone())),
+        true => Either::Left(std::iter::once((scope.clone(), index.get(scope)))),
         false => Either::Right(paths_below(catalog, index, scope)),
     };
-    let mut plan = RestorePlan::empty(catalog, index, scope);
-    let mut report = RestoreReport::default();
-    for path in paths {
-        let path = &path;
-        let row = index.get(path);
-        let row = row.as_ref();
+    let count = |plan: &RestorePlan, report: &RestoreReport| {
+        (plan.items.len(), plan.absent.len(), report.unchanged, report.failed)
+    };
+    let count_before = count(plan, report);
+    // The target directory of a copy stands for the topmost directory.
+    let is_target = options.to.is_some() && plan.relative(scope).is_empty();
+    for (path, row) in paths {
+        let (path, row) = (&path, row.as_ref());
         let choice = match options.select {
             Select::At(at_ms) => {
                 choose_at(catalog, path, row, (at_ms, tracked_since_ms), options.to.is_some())
             }
-            // This is planned by `Undo`.
+            Select::Undo(since_ms) => replaced_since(catalog.candidates(path), since_ms),
+            // This is planned by `Planned::add_undo`.
             Select::BeforeRemoval => Choice::Nothing,
             Select::Previous if is_file => previous(catalog, path, row),
             Select::Previous => choose_deleted(catalog, index, path, row),
@@ -154,15 +165,14 @@ pub fn plan(
         match version {
             // A directory that is being restored is never replaced by a file that once had its name.
             Some(version)
-                if !is_file
-                    && path == scope
-                    && (version.kind != Kind::Directory || options.to.is_some()) => {}
+                if !is_file && path == scope && (version.kind != Kind::Directory || is_target) => {}
             Some(version) => drop(plan.items.insert(path.clone(), version)),
             None => report.unchanged += 1,
         }
     }
-    if plan.items.is_empty() && plan.absent.is_empty() && report.unchanged + report.failed == 0 {
-        let mut last = catalog.paths.values().filter_map(|candidates| candidates.last());
+    // The restore that is undone may have replaced nothing at this path.
+    if count(plan, report) == count_before && !matches!(options.select, Select::Undo(_)) {
+        let mut last = catalog.within(scope).filter_map(|(_, candidates)| candidates.last());
         return Err(if matches!(options.select, Select::At(_)) {
             FolderRefusal::NothingAtThatTime
         } else if !is_file
@@ -175,7 +185,7 @@ pub fn plan(
             FolderRefusal::NoVersion
         });
     }
-    Ok((plan, report))
+    Ok(())
 }
 
 /// What a path was at a time. `is_copy`: whether the result is wanted outside the folder.
@@ -219,25 +229,28 @@ fn is_file(catalog: &Catalog, index: &Index, path: &str) -> bool {
         .flatten()
         .filter(|candidate| candidate.record.seen.kind.has_content());
     let below = catalog
-        .paths
-        .iter()
+        .within(path)
         .filter(|(other, _)| ***other != *path)
         .flat_map(|(_, candidates)| candidates);
     let latest = |candidate: &RestoreCandidate| candidate.record.until_ms;
     !path.is_empty() && !index.has_below(path) && own.map(latest).max() > below.map(latest).max()
 }
 
-/// All paths that exist or have a history, in order.
+/// All paths that exist or have a history, in order, with their rows.
 pub(super) fn paths_below<'a>(
     catalog: &'a Catalog,
     index: &'a Index,
     scope: &'a str,
-) -> impl Iterator<Item = FolderPath> {
-    let live = index
-        .starting_with(scope)
-        .filter(move |(path, row)| is_within(path, scope) && row.kind().is_live());
-    let elsewhere = catalog.snapshot.iter().flat_map(Snapshot::paths);
-    live.map(|(path, _)| path).merge(catalog.paths.keys().cloned()).merge(elsewhere).dedup()
+) -> impl Iterator<Item = (FolderPath, Option<Row>)> {
+    let rows = index.starting_with(scope).filter(move |(path, _)| is_within(path, scope));
+    let earlier = catalog.within(scope).map(|(path, _)| path.clone());
+    let elsewhere = catalog.snapshot.iter().flat_map(|snapshot| snapshot.paths_within(scope));
+    let all = rows.merge_join_by(earlier.merge(elsewhere).dedup(), |(own, _), path| own.cmp(path));
+    all.filter_map(|found| match found {
+        EitherOrBoth::Both((path, row), _) => Some((path, Some(row))),
+        EitherOrBoth::Left((path, row)) => row.kind().is_live().then_some((path, Some(row))),
+        EitherOrBoth::Right(path) => Some((path, None)),
+    })
 }
 
 /// The newest earlier version of a file, preferably one with other content.
@@ -251,6 +264,14 @@ fn previous<'a>(catalog: &'a Catalog, path: &str, row: Option<&'a Row>) -> Choic
     let other = versions()
         .find(|candidate| row.is_none_or(|row| !row.kind().is_like(&candidate.record.seen.kind)));
     other.or_else(|| versions().next()).map_or(Choice::Nothing, Choice::Exact)
+}
+
+/// The first version that a restore has replaced on this disk after a time.
+fn replaced_since(candidates: &[RestoreCandidate], since_ms: u64) -> Choice<'_> {
+    let position = candidates.iter().position(|RestoreCandidate { local, record, .. }| {
+        *local && record.fate == Fate::Discarded && record.until_ms > since_ms
+    });
+    position.map_or(Choice::Nothing, |position| available(candidates, position))
 }
 
 /// Whether a path is that of a conflict copy whose file is there. Deleting such a copy is how a
@@ -329,8 +350,10 @@ fn at<'a>(
         || candidates.iter().enumerate().filter(|(_, candidate)| candidate.local || !tracked);
     let before = timeline().rfind(|(_, candidate)| candidate.record.until_ms <= at_ms);
     let existed = before.filter(|(_, candidate)| !candidate.record.fate.left_nothing());
-    let Some((position, next)) =
-        timeline().find(|(_, candidate)| candidate.record.until_ms > at_ms)
+    // A record without a duration only stores what a conflict's resolution has discarded. The next
+    // scan records since when that was there.
+    let mut lasting = timeline().filter(|(_, one)| one.record.since_ms != one.record.until_ms);
+    let Some((position, next)) = lasting.find(|(_, candidate)| candidate.record.until_ms > at_ms)
     else {
         let was_there = |row: &Row| {
             let predates = !tracked && row.seen().modified_ns / 1_000_000 <= at_ms.cast_signed();

@@ -19,6 +19,9 @@ pub enum Select {
     Id(u64),
     /// The state at this time, Unix milliseconds.
     At(u64),
+    /// What the first restore after this time has replaced on this disk. Other files stay as they
+    /// are, even if they have changed since.
+    Undo(u64),
     /// For each path that is as a removed node has left it after its removal, the state before.
     BeforeRemoval,
 }

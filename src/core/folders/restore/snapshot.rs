@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::entry::Kind;
 use crate::history::{Fate, HistoryRecord};
-use crate::index::{FolderPath, Seen};
+use crate::index::{FolderPath, Seen, is_within};
 use crate::packed::PackedMap;
 use crate::replica::dating::is_anachronism;
 use crate::replica::{decode, encode};
@@ -153,9 +153,10 @@ impl Snapshot {
         self.misdated.union(&self.left_out).copied().filter(|_| !self.is_on_replica())
     }
 
-    /// All paths, in order.
-    pub fn paths(&self) -> impl Iterator<Item = FolderPath> {
-        self.paths.iter_from("").map(|item| item.path().into())
+    /// The paths at and below `scope`, in order.
+    pub fn paths_within<'a>(&'a self, scope: &'a str) -> impl Iterator<Item = FolderPath> {
+        let later = self.paths.iter_from(scope).map(|item| FolderPath::from(item.path()));
+        later.take_while(move |path| path.starts_with(scope)).filter(|path| is_within(path, scope))
     }
 
     fn is_among(&self, state: &State, devices: &BTreeSet<NodeId>) -> bool {

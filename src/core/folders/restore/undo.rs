@@ -1,10 +1,8 @@
 //! Plans the undo of what removed nodes have changed after their removal.
 
-use std::collections::BTreeSet;
-
+use super::FileVersion;
 use super::catalog::{Catalog, RestoreCandidate, describe_current};
-use super::plan::RestorePlan;
-use super::{FileVersion, RestoreReport};
+use super::plan::Planned;
 use crate::entry::Kind;
 use crate::history::Fate;
 use crate::index::{FolderPath, Row, Seen};
@@ -19,14 +17,6 @@ pub struct LateChange<'a> {
     pub has_past: bool,
 }
 
-/// What an undo does.
-pub struct Undo {
-    pub plan: RestorePlan,
-    pub report: RestoreReport,
-    /// The paths that are as they were before already.
-    pub unchanged: BTreeSet<FolderPath>,
-}
-
 /// What was at a path before.
 enum Before<'a> {
     Version(&'a RestoreCandidate),
@@ -34,10 +24,10 @@ enum Before<'a> {
     Unknown,
 }
 
-impl Undo {
-    /// Adds a path. `is_complete`: whether the catalog has the history of every member. `exports`: whether the files go to
-    /// another directory.
-    pub fn add(
+impl Planned {
+    /// Adds the undo of a change. `is_complete`: whether the catalog has the history of every
+    /// member. `exports`: whether the files go to another directory.
+    pub fn add_undo(
         &mut self,
         change: &LateChange,
         catalog: &Catalog,
@@ -63,7 +53,7 @@ impl Undo {
             Some(version) => drop(self.plan.items.insert((*path).clone(), version)),
             None => {
                 self.report.unchanged += 1;
-                self.unchanged.insert((*path).clone());
+                self.undone.insert((*path).clone());
             }
         }
     }

@@ -121,6 +121,7 @@ fn history_frames_keep_their_bytes() {
     let fates = [Fate::Deleted, Fate::Moved, Fate::Conflict, Fate::Discarded, Fate::Current];
     let fates =
         HistoryPage { records: list(fates.map(|fate| listed(Kind::Directory, fate))), next: None };
+    let parked = HistoryPage { records: list([listed(Kind::Directory, Fate::Parked)]), next: None };
     check_frames(
         "folders-history",
         Frame::Folders,
@@ -134,6 +135,7 @@ fn history_frames_keep_their_bytes() {
             ("refused", history(None)),
             ("page-file", history(Some(file))),
             ("page-fates", history(Some(fates))),
+            ("page-parked", history(Some(parked))),
         ],
     );
 }

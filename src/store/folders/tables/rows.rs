@@ -372,8 +372,12 @@ impl<'a> Writer<'a> {
             new_kind,
         )?;
         match (&change.update, &old) {
-            (RowUpdate::Park, Some((old, _))) if old.is_shared() => {
+            (RowUpdate::Park, Some((old, since_ms))) if old.is_shared() => {
                 self.parked.insert(&at[..], &encode(&old.entry)[..])?;
+                // Perhaps no other device had the file as early. A folder that is left gives no time.
+                if old.kind().is_live() && *since_ms < change.at_ms {
+                    self.records.add(id, &change.path, record_of(old, *since_ms, change))?;
+                }
             }
             (RowUpdate::Park, _) => {}
             (RowUpdate::Moved(_), _) => self.records.mark_last_as_moved(id, &change.path)?,
@@ -416,10 +420,10 @@ impl<'a> Writer<'a> {
 
 /// The record of the state that a change ends.
 fn record_of(old: &Row, since_ms: u64, change: &Change) -> HistoryRow {
-    let plain = if change.row().is_some_and(|new| new.kind().is_live()) {
-        Fate::Replaced
-    } else {
-        Fate::Deleted
+    let plain = match change.row() {
+        Some(new) if new.kind().is_live() => Fate::Replaced,
+        _ if matches!(change.update, RowUpdate::Park) => Fate::Parked,
+        _ => Fate::Deleted,
     };
     let by = if old.local_change.is_some() { Default::default() } else { old.entry.by.clone() };
     let record = HistoryRecord {

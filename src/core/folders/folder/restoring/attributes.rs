@@ -10,7 +10,7 @@ use crate::replica::attribute_history::{AttributeHistory, NOW};
 use crate::replica::job::ReplicaHistory;
 use crate::replica::timeline::Timeline;
 use crate::restore::plan::RestorePlan;
-use crate::restore::{FileVersion, RestoreOptions, Select};
+use crate::restore::{FileVersion, PathSet, RestoreOptions, Select};
 
 /// The attributes that a replica has listed.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ impl Listed {
     pub fn choose(
         &self,
         folder: &FolderView,
-        scope: &str,
+        paths: &PathSet,
         options: &RestoreOptions,
         plan: &RestorePlan,
     ) -> WantedList {
@@ -35,7 +35,7 @@ impl Listed {
             history,
             timeline,
             folder,
-            scope,
+            paths,
             plan,
             is_copy,
             names: history.names_by_inode(),
@@ -62,7 +62,7 @@ struct Choice<'a> {
     history: &'a AttributeHistory,
     timeline: &'a Timeline,
     folder: &'a FolderView<'a>,
-    scope: &'a str,
+    paths: &'a PathSet,
     plan: &'a RestorePlan,
     is_copy: bool,
     /// The paths that each inode has ever had.
@@ -108,7 +108,7 @@ impl<'a> Choice<'a> {
         if !self.is_copy {
             return Some(wanted);
         }
-        let is_in_scope = is_within(&wanted.path, self.scope);
+        let is_in_scope = is_within(&wanted.path, self.paths.top());
         for path in [&mut wanted.path].into_iter().chain(&mut wanted.twin) {
             *path = self.plan.relative(path).into();
         }
@@ -147,13 +147,13 @@ impl<'a> Choice<'a> {
 
     /// Adds all else that existed at a moment.
     fn add_unchanged(&mut self, moment: u64) {
-        let scope = self.scope;
+        let paths = self.paths;
         for (path, version) in self.timeline.versions_at(moment) {
-            if self.stays(&path, &version) {
+            if paths.covers(&path) && self.stays(&path, &version) {
                 self.add_file(&path.into(), version, moment, false);
             }
         }
-        for (path, _) in self.history.last_of_all().filter(|(path, _)| is_within(path, scope)) {
+        for (path, _) in self.history.last_of_all().filter(|(path, _)| paths.covers(path)) {
             let own = self.history.at(path, moment);
             let own = own.filter(|own| own.is_directory() || own.is_special());
             self.others.extend(own.map(|own| (path, (moment, own))));
@@ -161,8 +161,8 @@ impl<'a> Choice<'a> {
     }
 
     fn add_deleted_specials(&mut self) {
-        let (all, scope) = (self.history.last_of_all(), self.scope);
-        for (path, last) in all.filter(|(path, last)| last.is_special() && is_within(path, scope)) {
+        let (all, paths) = (self.history.last_of_all(), self.paths);
+        for (path, last) in all.filter(|(path, last)| last.is_special() && paths.covers(path)) {
             let has_lost_its_directory =
                 parent(path).is_some_and(|it| self.others.contains_key(it));
             if self.history.at(path, NOW).is_none() || has_lost_its_directory {

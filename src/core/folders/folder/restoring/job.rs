@@ -10,6 +10,7 @@ use kith_pieces::deadline::PATIENCE;
 use kith_pieces::names::check_path;
 
 use super::attributes::Listed;
+use super::planning::Planner;
 use super::unkept::{keeps_whole, may_concern, not_kept, topmost_unkept};
 use super::{Listing, Surroundings, Work};
 use crate::attributes::WantedList;
@@ -22,13 +23,13 @@ use crate::folder::replicas::Replicas;
 use crate::folder::{FolderView, Turn};
 use crate::frame::FolderFrame;
 use crate::history::{Cursor, Fate, ListedRecord};
-use crate::index::{FolderPath, is_within};
+use crate::index::FolderPath;
 use crate::restore::catalog::{Catalog, Source};
-use crate::restore::plan::{RestorePlan, plan};
+use crate::restore::plan::{Planned, RestorePlan};
 use crate::restore::snapshot::Snapshot;
-use crate::restore::undo::Undo;
-use crate::restore::{FolderRefusal, Past, PastQuery, RestoreOptions, RestoreReport, Select};
-use crate::retention::KEPT_MS;
+use crate::restore::{
+    FolderRefusal, Past, PastQuery, PathSet, RestoreOptions, RestoreReport, Select,
+};
 use crate::status::PATHS_SHOWN;
 use crate::{FolderId, Holder};
 
@@ -41,7 +42,8 @@ pub(super) const SKEW_MS_MAX: u64 = 3_600_000;
 #[derive(Debug)]
 pub(super) struct Job {
     pub number: u64,
-    pub path: FolderPath,
+    /// Only a restore has several.
+    pub paths: PathSet,
     /// None if versions are only listed.
     pub options: Option<RestoreOptions>,
     /// Limits a listing to the paths that it finds.
@@ -52,6 +54,8 @@ pub(super) struct Job {
     pub unasked: BTreeSet<Holder>,
     /// The first paths that may need the restore, and that this device does not keep.
     pub unkept: BTreeSet<String>,
+    /// The paths that were left out of `paths`, with the reasons.
+    pub refused: Vec<(FolderPath, FolderRefusal)>,
     pub attributes: Option<Listed>,
 }
 
@@ -105,12 +109,12 @@ impl Job {
         turn: &mut Turn,
     ) -> Option<Result<Answer, FolderRefusal>> {
         let folder = &around.folder;
-        let at_ms = self.at_ms();
+        let (at_ms, top) = (self.at_ms(), self.paths.top().clone());
         match &mut self.step {
             Step::Waiting { until } => {
                 if let Some(RestoreOptions { select: Select::BeforeRemoval, .. }) = self.options
-                    && !folder.has_had_late_changes(&self.path)
-                    && (keeps_whole(folder, &self.path) || folder.removals.nodes().is_empty())
+                    && !folder.has_had_late_changes(&top)
+                    && (keeps_whole(folder, &top) || folder.removals.nodes().is_empty())
                 {
                     return Some(Ok(Answer::Restored(RestoreReport::default())));
                 }
@@ -123,23 +127,15 @@ impl Job {
                 if turn.now < *until && (is_behind || starting) {
                     return None;
                 }
-                // A directory that is not synced as a whole may have files that are.
-                let has_rows =
-                    folder.index.starting_with(&format!("{}/", self.path)).next().is_some();
-                match folder.state_of(&self.path, false) {
-                    _ if self.path.is_empty() || has_rows => {}
-                    PathState::Ignored => return Some(Err(FolderRefusal::Ignored)),
-                    PathState::Excluded | PathState::OnDemand if self.options.is_some() => {
-                        return Some(Err(not_kept(folder, turn)));
-                    }
-                    PathState::Excluded | PathState::OnDemand | PathState::Kept => {}
+                if let Err(refusal) = self.leave_out_unsynced(folder, turn) {
+                    return Some(Err(refusal));
                 }
                 // This node's own history comes first, because the members' versions are matched with it.
                 let cursor = match at_ms {
                     Some(_) => Cursor::Current(Text::default()),
                     None => Cursor::Past(Text::default(), 0),
                 };
-                let queries = BTreeMap::from([ask(folder.id, &self.path, None, cursor, turn)]);
+                let queries = BTreeMap::from([ask(folder.id, &top, None, cursor, turn)]);
                 let mut catalog = Catalog::default();
                 if let Some(at_ms) = at_ms {
                     catalog.at_ms = at_ms;
@@ -186,6 +182,32 @@ impl Job {
         }
     }
 
+    /// Leaves out the paths that are not synced here. If that is the only one, it is an error.
+    fn leave_out_unsynced(
+        &mut self,
+        folder: &FolderView,
+        turn: &Turn,
+    ) -> Result<(), FolderRefusal> {
+        for path in self.paths.clone().iter() {
+            // A directory that is not synced as a whole may have files that are.
+            let has_rows = folder.index.starting_with(&format!("{path}/")).next().is_some();
+            let refusal = match folder.state_of(path, false) {
+                _ if path.is_empty() || has_rows => continue,
+                PathState::Ignored => FolderRefusal::Ignored,
+                PathState::Excluded | PathState::OnDemand if self.options.is_some() => {
+                    not_kept(folder, turn)
+                }
+                PathState::Excluded | PathState::OnDemand | PathState::Kept => continue,
+            };
+            if path == self.paths.top() {
+                return Err(refusal);
+            }
+            self.paths.remove(path);
+            self.refused.push((path.clone(), refusal));
+        }
+        Ok(())
+    }
+
     pub fn take_page(
         &mut self,
         query: u64,
@@ -194,6 +216,7 @@ impl Job {
         replicas: &mut Replicas,
         turn: &mut Turn,
     ) -> Result<(), FolderRefusal> {
+        let at_ms = self.at_ms();
         let Step::Gathering { catalog, queries } = &mut self.step else { return Ok(()) };
         let Some(Query { peer, cursor, begun, is_dated, .. }) = queries.remove(&query) else {
             return Ok(());
@@ -215,8 +238,11 @@ impl Job {
             ahead_ms,
             is_dated: is_dated && ahead_ms.unsigned_abs() <= SKEW_MS_MAX,
         });
+        let their_at_ms = at_ms.map(|at_ms| at_ms.saturating_add_signed(ahead_ms));
         let valid = records.into_iter().filter(|listed| {
-            check_path(&listed.path).is_ok()
+            self.paths.covers(&listed.path)
+                && listed.record.is_evidence(their_at_ms)
+                && check_path(&listed.path).is_ok()
                 && self.search.as_ref().is_none_or(|search| search.finds(&listed.path))
         });
         catalog.begin(source);
@@ -236,8 +262,7 @@ impl Job {
                         true
                     }
                     (PathState::Excluded | PathState::OnDemand, Some(options)) => {
-                        if is_within(path, &self.path)
-                            && may_concern(options, &listed, ahead_ms, folder)
+                        if may_concern(options, &listed, ahead_ms, folder)
                             && let Some(selection) = folder.selection()
                             && self.unkept.len() < PATHS_SHOWN
                         {
@@ -247,7 +272,7 @@ impl Job {
                     }
                 };
             if is_wanted {
-                catalog.add(&self.path, source, listed)?;
+                catalog.add(self.paths.top(), source, listed)?;
             }
         }
         if let Some(next) = next {
@@ -257,7 +282,7 @@ impl Job {
                 return Ok(());
             }
             let (number, query) =
-                ask(folder.id, &self.path, peer.and_then(Holder::member), next, turn);
+                ask(folder.id, self.paths.top(), peer.and_then(Holder::member), next, turn);
             queries.insert(number, Query { begun, ..query });
         } else if peer.is_none() {
             for id in replicas.ids() {
@@ -269,7 +294,7 @@ impl Job {
                     begun,
                     is_dated: false,
                 };
-                match replicas.ask_history(&id, &self.path, folder, turn) {
+                match replicas.ask_history(&id, self.paths.top(), folder, turn) {
                     Some(number) => _ = queries.insert(number, query),
                     None => _ = self.unasked.insert(source),
                 }
@@ -278,7 +303,7 @@ impl Job {
                 if folder.members.contains_key(&id) {
                     queries.extend([ask(
                         folder.id,
-                        &self.path,
+                        self.paths.top(),
                         Some(id),
                         Cursor::Current(Text::default()),
                         turn,
@@ -304,28 +329,23 @@ impl Job {
         // Without the history of a whole copy, it is unknown what the rest of the folder needs.
         let is_covered =
             unasked.is_empty() || folder.keepers().iter().any(|id| !unasked.contains(id));
-        if !is_covered && self.unkept.is_empty() && !keeps_whole(folder, &self.path) {
-            self.unkept.insert(if self.path.is_empty() {
-                ".".into()
-            } else {
-                self.path.to_string()
-            });
+        if !is_covered && self.unkept.is_empty() {
+            let partial = self.paths.iter().filter(|path| !keeps_whole(folder, path));
+            self.unkept.extend(partial.take(PATHS_SHOWN).map(ToString::to_string));
         }
+        let top = self.paths.top();
         if let Some(search) = &self.search {
-            let found = catalog.found(&self.path, search, folder.index, unasked);
+            let found = catalog.found(top, search, folder.index, unasked);
             return Ok(Some(Answer::Versions(found)));
         }
-        let expired_ms = turn.unix_ms.saturating_sub(KEPT_MS);
-        let tracked_since_ms = folder.state.tracked_since_ms.max(expired_ms);
-        let is_expired = catalog.snapshot.as_ref().is_some_and(|snapshot| {
-            snapshot.at_ms < expired_ms && !snapshot.is_complete_for(&self.path)
-        });
+        let planner = Planner { job: self, folder, catalog: &catalog, turn };
         if let Some(query) = &self.past {
-            let past = Past::of(&catalog, folder.index, &self.path, query, tracked_since_ms);
+            let past = Past::of(&catalog, folder.index, top, query, planner.tracked_since_ms());
+            let is_expired = planner.is_expired(top);
             return Ok(Some(Answer::Past(Past { unasked, is_expired, ..past })));
         }
         let Some(options) = &self.options else {
-            let all = catalog.versions(&self.path, folder.index, unasked);
+            let all = catalog.versions(top, folder.index, unasked);
             let is_unknown = all.versions.is_empty() && !self.unkept.is_empty();
             return if is_unknown {
                 Err(not_kept(folder, turn))
@@ -333,38 +353,14 @@ impl Job {
                 Ok(Some(Answer::Versions(all)))
             };
         };
-        let planned = if options.select == Select::BeforeRemoval {
-            plan_undo(folder, &catalog, &self.path, options, unasked.is_empty(), turn).map(|undo| {
-                work.adopted = undo.unchanged;
-                (undo.plan, undo.report)
-            })
-        } else {
-            plan(&catalog, folder.index, &self.path, options, tracked_since_ms)
-        };
-        let (mut plan, mut report) = planned.map_err(|refusal| match refusal {
-            FolderRefusal::NoVersion | FolderRefusal::NothingAtThatTime
-                if !self.unkept.is_empty() =>
-            {
-                not_kept(folder, turn)
-            }
-            FolderRefusal::NoVersion if !unasked.is_empty() => FolderRefusal::NoVersionInReach,
-            other => other,
-        })?;
-        let why = not_kept(folder, turn).to_string();
-        self.unkept.iter().for_each(|path| report.failed(path, &why));
+        let Planned { mut plan, report, undone } = planner.plan(options)?;
+        work.adopted = undone;
         let undated = catalog.snapshot.iter().flat_map(Snapshot::undated).collect();
         let mut report =
             RestoreReport { unasked, undated, undo_ms: turn.unix_ms.saturating_sub(1), ..report };
-        if is_expired {
-            let why = "no history within reach is complete for that time, so files may be missing";
-            report.failed(if self.path.is_empty() { "." } else { &self.path }, why);
-        }
-        if let RestoreOptions { select: Select::At(at_ms), to: Some(_), .. } = options {
-            report_absent(folder, &self.path, *at_ms, &mut plan, &mut report);
-        }
         let listed = self.attributes.take();
         let attributes =
-            listed.map(|all| all.choose(folder, &self.path, options, &plan)).unwrap_or_default();
+            listed.map(|all| all.choose(folder, &self.paths, options, &plan)).unwrap_or_default();
         if options.dry_run {
             for (path, version) in std::mem::take(&mut plan.items) {
                 if options.to.is_none()
@@ -437,61 +433,4 @@ fn ask(
             is_dated: true,
         },
     )
-}
-
-/// Plans the undo of what removed nodes have changed.
-fn plan_undo(
-    folder: &FolderView,
-    catalog: &Catalog,
-    scope: &str,
-    options: &RestoreOptions,
-    is_complete: bool,
-    turn: &Turn,
-) -> Result<Undo, FolderRefusal> {
-    let exports = options.to.is_some();
-    if folder.receive_only && !exports && folder.late_changes(scope).next().is_some() {
-        return Err(FolderRefusal::ReceiveOnly);
-    }
-    let mut undo = Undo {
-        plan: RestorePlan::empty(catalog, folder.index, scope),
-        report: RestoreReport::default(),
-        unchanged: BTreeSet::new(),
-    };
-    for change in folder.late_changes(scope) {
-        // What is on its way may be the later work of a member.
-        if folder.wants.get(change.path).is_some() {
-            undo.report.failed(change.path, "it is being changed; try again");
-        } else {
-            undo.add(&change, catalog, (is_complete, exports), turn.unix_ms);
-        }
-    }
-    for path in folder.edited_late_changes(catalog) {
-        undo.report.edited(path);
-    }
-    if exports || options.dry_run {
-        undo.unchanged.clear();
-    }
-    Ok(undo)
-}
-
-/// Reports the files that a copy of `scope` at a time lacks, because they have not arrived.
-fn report_absent(
-    folder: &FolderView,
-    scope: &str,
-    at_ms: u64,
-    plan: &mut RestorePlan,
-    report: &mut RestoreReport,
-) {
-    const ABSENT: &str = "it has not arrived on this device";
-    for (path, why) in folder.wants.errors().filter(|(path, _)| is_within(path, scope)) {
-        let existed = folder.wants.get(path).is_some_and(|want| {
-            want.entry.kind.has_content()
-                && want.entry.modified_ns / 1_000_000 <= at_ms.cast_signed()
-        });
-        let is_here = folder.index.get(path).is_some_and(|row| row.kind().is_live());
-        if plan.absent.remove(path) || existed && !is_here && !plan.items.contains_key(path) {
-            report.failed(path, &format!("{ABSENT}: {why}"));
-        }
-    }
-    plan.absent.iter().for_each(|path| report.failed(path, ABSENT));
 }

@@ -2,6 +2,7 @@
 
 mod attributes;
 mod job;
+mod planning;
 mod unkept;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +25,7 @@ use crate::event::Answer;
 use crate::history::{Cursor, ListedRecord};
 use crate::index::FolderPath;
 use crate::replica::job::ReplicaHistory;
-use crate::restore::{FolderRefusal, PastQuery, RestoreOptions, RestoreReport, Select};
+use crate::restore::{FolderRefusal, PastQuery, PathSet, RestoreOptions, RestoreReport, Select};
 
 /// How long a job waits for local changes to be scanned and for members to connect.
 const START_AWAITED: Duration = Duration::from_secs(5);
@@ -66,7 +67,7 @@ impl Ended {
         if let Ok(Answer::Restored(report)) = &answer
             && let Some(RestoreOptions { select: Select::At(at_ms), to: None, dry_run: false }) =
                 job.options
-            && job.path.is_empty()
+            && job.paths.covers("")
             && report.restored > 0
             && report.failed + report.approximate == 0
             && report.unasked.is_empty()
@@ -114,7 +115,7 @@ impl Restores {
     pub fn begin(
         &mut self,
         number: u64,
-        path: FolderPath,
+        paths: PathSet,
         options: Option<RestoreOptions>,
         now: Time,
     ) {
@@ -123,13 +124,14 @@ impl Restores {
             number,
             Job {
                 number,
-                path,
+                paths,
                 options,
                 search: None,
                 past: None,
                 step,
                 unasked: BTreeSet::new(),
                 unkept: BTreeSet::new(),
+                refused: Vec::new(),
                 attributes: None,
             },
         );
@@ -137,13 +139,13 @@ impl Restores {
 
     /// Adds a job that lists only what a search finds.
     pub fn begin_search(&mut self, number: u64, path: FolderPath, search: Search, now: Time) {
-        self.begin(number, path, None, now);
+        self.begin(number, path.into(), None, now);
         self.0.entry(number).and_modify(|job| job.search = Some(search));
     }
 
     /// Adds a job that lists the past of a directory.
     pub fn begin_past(&mut self, number: u64, path: FolderPath, query: PastQuery, now: Time) {
-        self.begin(number, path, None, now);
+        self.begin(number, path.into(), None, now);
         self.0.entry(number).and_modify(|job| job.past = Some(query));
     }
 

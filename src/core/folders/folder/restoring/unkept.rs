@@ -23,11 +23,13 @@ pub(super) fn may_concern(
 ) -> bool {
     match options.select {
         // A copy has always left out the excluded files that are unchanged.
-        Select::At(_) if record.fate == Fate::Current => {
+        Select::At(_) if !record.fate.is_end() => {
             options.to.is_some() && folder.selection().is_some_and(|all| all.defers(path))
         }
         Select::At(at_ms) => record.until_ms > at_ms.saturating_add_signed(ahead_ms),
         Select::Previous | Select::Number(_) | Select::Id(_) => record.fate == Fate::Deleted,
+        // A restore replaces only files that are kept.
+        Select::Undo(_) => false,
         // A record does not say who has deleted the file.
         Select::BeforeRemoval => folder.removals.nodes().iter().any(|one| {
             one.is_named(&record.by) && record.since_ms >= one.removal.at_ms

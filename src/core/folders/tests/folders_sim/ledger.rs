@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kith_folders::entry::{Entry, Kind};
 use kith_folders::event::{Apply, Command, Effect};
 use kith_folders::history::Fate;
-use kith_folders::index::{FolderPath, Row, is_within};
+use kith_folders::index::{FolderPath, Row};
 use kith_folders::{CONFLICT_COPIES_MAX, is_conflict, winner_of};
 
 use crate::tree::Tree;
@@ -140,7 +140,7 @@ impl World {
     }
 
     fn is_restoring(&self, i: usize, apply: &Apply) -> bool {
-        let covers = |command: &Command| matches!(command, Command::Restore(scope, _) if is_within(&apply.path, scope));
+        let covers = |command: &Command| matches!(command, Command::Restore(paths, _) if paths.covers(&apply.path));
         apply.export.is_none()
             && apply.fate == Fate::Discarded
             && self.machines[i].jobs.values().any(covers)

@@ -1,7 +1,7 @@
 //! Listing and restoring versions, on the machine where the mistake was made.
 
 use kith_folders::event::{Answer, Command};
-use kith_folders::restore::{FolderRefusal, RestoreOptions, RestoreReport, Select};
+use kith_folders::restore::{FolderRefusal, PathSet, RestoreOptions, RestoreReport, Select};
 
 use super::{Files, members, play};
 use crate::accidents::Accident;
@@ -14,10 +14,10 @@ fn options(select: Select) -> RestoreOptions {
 
 fn restore(
     world: &mut World,
-    path: &str,
+    paths: impl Into<PathSet>,
     options: RestoreOptions,
 ) -> Result<RestoreReport, FolderRefusal> {
-    world.ask(0, Command::Restore(path.into(), options)).map(|answer| match answer {
+    world.ask(0, Command::Restore(paths.into(), options)).map(|answer| match answer {
         Answer::Restored(report) => report,
         other => panic!("not a report: {other:?}"),
     })
@@ -65,6 +65,51 @@ fn any_moment_of_a_random_history_can_be_restored_exactly() {
         exported.retain(|_, kind| kind.has_content());
         assert_eq!(exported, files);
         world.check_all_have(&current);
+    });
+}
+
+fn several(paths: &[&str]) -> PathSet {
+    PathSet::new(paths[0].into(), paths[1..].iter().map(|&path| path.into()))
+}
+
+#[test]
+fn several_paths_are_planned_as_each_alone_would_be() {
+    play(members(2), |world| {
+        let mut selects = vec![Select::Previous];
+        for _ in 0..4 {
+            selects.push(Select::At(world.unix_ms(0)));
+            world.wait();
+            let i = world.rng.index(2);
+            (0..4).for_each(|_| world.change(i));
+            world.wait();
+        }
+        let paths = ["a", "d/a", "d/e", "e", "m/b", "never"];
+        for select in selects {
+            let dry_run = RestoreOptions { dry_run: true, ..options(select) };
+            let (mut files, mut unchanged, mut failed) = (Vec::new(), 0, 0);
+            for path in paths {
+                let refused = RestoreReport { failed: 1, ..RestoreReport::default() };
+                let alone = restore(world, path, dry_run.clone()).unwrap_or(refused);
+                files.extend(alone.files);
+                unchanged += alone.unchanged;
+                failed += alone.failed;
+            }
+            let all = restore(world, several(&paths), dry_run).expect("a plan");
+            assert_eq!((all.files, all.unchanged, all.failed), (files, unchanged, failed));
+        }
+    });
+}
+
+#[test]
+fn a_copy_of_several_paths_keeps_their_places_below_their_directory() {
+    play(members(2), |world| {
+        let [_, a, b] = ["x/other", "x/y/a", "x/z/a"].map(|path| world.write(0, path));
+        world.wait();
+        let to = Some("/restored".to_owned());
+        let export = RestoreOptions { to, ..options(Select::At(world.unix_ms(0))) };
+        restore(world, several(&["x/y/a", "x/z"]), export).expect("a report");
+        let expected = Files::from([("y/a".into(), a), ("z/a".into(), b)]);
+        assert_eq!(world.machines[0].exported, expected);
     });
 }
 

@@ -87,7 +87,13 @@ impl Db {
                     last.record.fate = Fate::Moved;
                 }
             }
-            Write::Row(path, RowUpdate::Park, _) => self.park(path),
+            Write::Row(path, RowUpdate::Park, at_ms) => {
+                let since_ms = self.since.get(&path).copied().unwrap_or(0);
+                if let Some(row) = self.rows.get(&path).filter(|row| row.is_shared()).cloned() {
+                    self.record(&path, &row, (since_ms, at_ms), Fate::Parked, false);
+                }
+                self.park(path);
+            }
             Write::Row(path, RowUpdate::Remove, _) => {
                 self.rows.remove(&path);
                 self.parked.remove(&path);
@@ -101,6 +107,18 @@ impl Db {
         }
     }
 
+    /// Records a state that has lasted for a span of time.
+    fn record(&mut self, path: &FolderPath, old: &Row, span: (u64, u64), fate: Fate, stored: bool) {
+        if old.kind().is_live() {
+            let is_free = |ms: &u64| !self.history.contains_key(&(path.clone(), *ms));
+            let (since_ms, until_ms) = (span.0, (span.1..).find(is_free).expect("a free key"));
+            let by = old.entry.by.clone();
+            let record = HistoryRecord { seen: old.seen(), by, since_ms, until_ms, fate };
+            let past = Past { record, published: old.local_change.is_none(), stored };
+            self.history.insert((path.clone(), until_ms), past);
+        }
+    }
+
     /// Saves a row, and records the state that it ends.
     pub fn put(&mut self, path: FolderPath, row: Row, fate: Fate, stored: bool, at_ms: u64) {
         self.parked.remove(&path);
@@ -111,13 +129,8 @@ impl Db {
         let is_other_tombstone = |old: &Row| !row.kind().is_live() && old.entry != row.entry;
         if !old.as_ref().is_some_and(|old| is_same(old) && !is_other_tombstone(old)) {
             let since_ms = self.since.insert(path.clone(), at_ms).unwrap_or(0);
-            if let Some(old) = old.filter(|old| old.kind().is_live()) {
-                let is_free = |ms: &u64| !self.history.contains_key(&(path.clone(), *ms));
-                let until_ms = (at_ms..).find(is_free).expect("a free key");
-                let by = old.entry.by.clone();
-                let record = HistoryRecord { seen: old.seen(), by, since_ms, until_ms, fate };
-                let past = Past { record, published: old.local_change.is_none(), stored };
-                self.history.insert((path.clone(), until_ms), past);
+            if let Some(old) = old {
+                self.record(&path, &old, (since_ms, at_ms), fate, stored);
             }
         }
         if !row.is_blank() {
