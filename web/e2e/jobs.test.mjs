@@ -163,6 +163,8 @@ for (const [way, hands, screen] of [["keyboard", keyboard, SCREENS.desktop], ["p
     await inspect(visit, `job-restore-${way}`);
     await use("dialog [name=restore]");
     for (const [path, text] of Object.entries({ "plan.txt": "first", "old/deep/plan-b.txt": "b", "other.txt": "second", "new.txt": "new" })) await has(join(theirs, path), text);
+    write(theirs, { "old/deep/plan-b.txt": "later" });
+    await has(join(mine, "old/deep/plan-b.txt"), "later");
     await use("dialog [name=undo]");
     await page.waitForSelector('dialog + dialog :text("Would restore 1 file")');
     await use("dialog + dialog [name=restore]");

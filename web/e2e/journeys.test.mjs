@@ -116,12 +116,11 @@ async function journeys(visit, t, five, name) {
   const { listen } = await five.carol.json("status");
   if (await page.isVisible("#show-controls")) await click("#show-controls");
   await click("#connect");
-  await type("form[name=connect] [name=addr]", listen[0]);
+  await type("form[name=connect] [name=addr]", `kith connect ${listen[0]}`);
   await step(() => page.keyboard.press("Enter"));
   await until("it is said", async () => /Connected to/.test(await page.locator("#toasts").textContent()));
   await arrived("connect");
 
-  await click("#connect");
   await page.waitForSelector("dialog .qr");
   await click("dialog .line button");
   await arrived("invite");

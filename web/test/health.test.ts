@@ -40,6 +40,7 @@ describe("the list of problems", () => {
 describe("green means safe", () => {
   it.each<[string, Partial<Status>, Folder[] | undefined]>([
     ["safe: healthy", {}, [folder()]],
+    ["neutral: 3 conflicts", {}, [folder({ conflicts: 1 }), folder({ conflicts: 2 })]],
     ["safe: healthy", { problem_list: [problem({ severity: "note" })] }, []],
     ["warning: 1 problem", { problem_list: [problem({ severity: "critical", muted: true }), problem()] }, []],
     ["critical: 2 problems", { problem_list: [problem({ severity: "critical" }), problem()] }, []],

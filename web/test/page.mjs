@@ -680,7 +680,7 @@ const tests = {
     await page.waitForSelector('dialog button:text-is("Copied")');
     await page.fill('dialog [name="addr"]', "192.0.2.99:8080");
     await page.keyboard.press("Enter");
-    await page.waitForSelector("dialog", { state: "detached" });
+    await page.waitForSelector("dialog [data-joined]");
     await page.waitForSelector("[data-node] >> nth=5");
     assert.deepEqual(odd, []);
   },
@@ -806,9 +806,14 @@ const tests = {
     const { page, odd } = await enter(["--still"]);
     await page.click("#tab-folders");
     const folder = page.locator('[data-folder="/home/alice/thesis"]');
-    const restored = async (button) => (await Promise.all([page.waitForRequest("**/folders/restore"), button.click()]))[0].postDataJSON();
+    // An open dialog asks for its plan again whenever the folder changes.
+    const sent = (isPlan) => async (button) => {
+      const fits = (request) => request.url().endsWith("/folders/restore") && Boolean(request.postDataJSON().dry_run) === isPlan;
+      return (await Promise.all([page.waitForRequest(fits), button.click()]))[0].postDataJSON();
+    };
+    const [planned, restored] = [sent(true), sent(false)];
     assert.match(await folder.locator(".members:visible").textContent(), /bob: offline · lacks up to 41 changes · last contact 2 h ago/);
-    const preview = await restored(folder.locator("[data-fix=restore]"));
+    const preview = await planned(folder.locator("[data-fix=restore]"));
     assert.ok(preview.dry_run && preview.at_ms > 0);
     await page.waitForSelector('dialog :text("Would restore 1 file")');
     assert.deepEqual(await restored(page.locator("dialog [name=restore]")), (({ dry_run: _, ...plan }) => plan)(preview));
@@ -817,7 +822,7 @@ const tests = {
     await folder.locator("> details > summary").click();
     await folder.locator(".changes").click();
     await page.click("dialog .versions");
-    await restored(page.locator("dialog .restore"));
+    await planned(page.locator("dialog .restore"));
     await page.waitForSelector('dialog :text("Would restore 1 file")');
     assert.partialDeepStrictEqual(await restored(page.locator("dialog [name=restore]")), { path: "/home/alice/thesis/chapter 1.tex", id: "0000000000000001" });
     await page.waitForSelector("dialog [name=undo]");
@@ -833,6 +838,25 @@ const tests = {
     await folder.locator(".pause").click();
     await folder.locator(".opener").click();
     await page.waitForSelector('[data-folder="/home/alice/thesis"][data-state="paused"] .pause:text-is("Resume")');
+    assert.deepEqual(odd, []);
+  },
+
+  async "all entries can be selected only when the whole list is there"() {
+    const { page, origin, odd } = await enter(["--still"]);
+    const { promise: released, resolve: release } = Promise.withResolvers();
+    await page.route("**/folders/listing?*", async (route) => {
+      const url = new URL(route.request().url());
+      url.searchParams.set("limit", "200");
+      if (url.searchParams.get("after")) await released;
+      await route.continue({ url: url.href });
+    });
+    await page.goto(`${origin}/#/folders?folder=notes&dir=2026`);
+    await page.locator("[data-entry] input").first().press("Control+a");
+    assert.ok(await page.isDisabled("[name=select-all]"));
+    assert.equal(await page.locator(".selection").count(), 0);
+    release();
+    await page.click("[name=select-all]");
+    await page.waitForSelector('.selection :text-is("250 items selected")');
     assert.deepEqual(odd, []);
   },
 

@@ -5,7 +5,7 @@ import type { VNode } from "preact";
 import { filesOf } from "../data";
 import { call } from "../operations";
 import { change, useQuery } from "../query";
-import type { AskRestore, AskRestoreAll, Restored } from "../shapes";
+import type { AskRestore, Restored } from "../shapes";
 import { PathField } from "../ui/browse";
 import { open, Sheet } from "../ui/dialog";
 import { Alert, Loaded } from "../ui/failure";
@@ -16,10 +16,6 @@ import { restoreLine, versionLine } from "./words";
 
 export const PATH_MAX = 300;
 const NOTHING_IS_LOST = "Restoring deletes nothing: replaced files are kept in the history.";
-
-type Ask = AskRestore | AskRestoreAll;
-
-const request = (send: typeof call, ask: Ask): Promise<Restored> => ("paths" in ask ? send("folders/restore-all", ask) : send("folders/restore", ask));
 
 export const Row = ({ path, about, children }: { path: string; about: string } & Parent): VNode =>
   <li><span class="peer">{visible(path, PATH_MAX)}</span><span class="muted">{about}</span>{children}</li>;
@@ -46,25 +42,28 @@ interface Props {
   atMs?: number | null | undefined;
   /** The version of one file, in place of a time. */
   id?: string;
+  /** Undoes the restore that has returned this, in place of a time. */
+  undoMs?: number | null | undefined;
   /** Undoes what removed devices have changed instead. */
   removed?: boolean | undefined;
 }
 
-function Restore({ root, paths, name, atMs = null, id, removed = false }: Props): VNode {
+function Restore({ root, paths, name, atMs = null, id, undoMs = null, removed = false }: Props): VNode {
   const task = useTask();
   const done = useSignal<Restored | null>(null);
   const to = useSignal("");
-  const ask: Ask = paths.length > 1 ? { paths, at_ms: atMs } : { path: paths[0] ?? root, at_ms: atMs, id: id ?? null, removed, to: to.value || null };
-  const plan = useQuery(ask, () => request(call, { ...ask, dry_run: true }), filesOf(root));
-  const restore = (): unknown => task.run(async () => (done.value = await request(change, ask)));
-  // It gets a plan like any restore, because the files may have been changed since.
-  const undo = (): void => openRestore({ root, paths, name: "the replaced files", atMs: done.value?.undo_ms });
+  const ask: AskRestore = { path: paths[0] ?? root, more_paths: paths.slice(1), at_ms: atMs, id: id ?? null, undo_ms: undoMs, removed, to: to.value || null };
+  const plan = useQuery(ask, () => call("folders/restore", { ...ask, dry_run: true }), filesOf(root));
+  const restore = (): unknown => task.run(async () => (done.value = await change("folders/restore", ask)));
+  // It gets a plan like any restore, because the files may have been changed since. Attributes need a time.
+  const undo = (): void =>
+    openRestore({ root, paths, name: "the replaced files", [done.value?.replaced ? "undoMs" : "atMs"]: done.value?.undo_ms });
   return (
     <Sheet title={`Restore ${name}${atMs ? ` as of ${dayAndTime(atMs)}` : ""}`} style="wide">
       <Muted>{removed ? "This undoes what removed devices changed after their removal. Their versions are kept in the history." : NOTHING_IS_LOST}</Muted>
-      {paths.length === 1 && <PathField name="to" label="Restore into another directory (optional)" hint="~/restored" optional onChange={(typed) => (to.value = typed)} />}
+      <PathField name="to" label="Restore into another directory (optional)" hint="~/restored" optional isEager onChange={(typed) => (to.value = typed)} />
       <div class="filters">
-        <Button name="restore" class="primary" onClick={restore}>Restore</Button>
+        <Button name="restore" class={done.value ? "" : "primary"} onClick={restore}>Restore</Button>
         {!!done.value?.undo_ms && <Button name="undo" onClick={undo}>Undo…</Button>}
       </div>
       <Alert error={task.error} />

@@ -43,6 +43,8 @@ export function networkVerdict({ status, stream }: Pick<State, "status" | "strea
   const known = ofProblems(listOf(status)) ?? ofOnlyHere(folders ?? []);
   if (known) return known;
   if (status.unknown_devices) return neutral(`${count(status.unknown_devices, "device")} unknown`);
+  const conflicts = folders?.reduce((sum, folder) => sum + folder.conflicts, 0);
+  if (conflicts) return neutral(count(conflicts, "conflict"));
   return !folders || folders.some(isTroubled) ? neutral("checking") : HEALTHY;
 }
 

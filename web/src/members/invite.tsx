@@ -8,7 +8,7 @@ import { nodes, whole } from "../live";
 import { call, read } from "../operations";
 import { change, lasting, Query, useQuery } from "../query";
 import type { Invitation, IssuedInvitation, Member } from "../shapes";
-import { open, Sheet, useClose } from "../ui/dialog";
+import { open, Sheet } from "../ui/dialog";
 import { Alert, Loaded } from "../ui/failure";
 import { Check, type Choices, Field, Form, Select, textIn } from "../ui/form";
 import { lazy } from "../ui/lazy";
@@ -115,13 +115,13 @@ function Joined({ withFolders = true }: { withFolders?: boolean }): VNode {
   );
 }
 
+/** The dialog stays open, because the device may join through this connection. */
+async function connect(data: FormData): Promise<void> {
+  const addr = textIn(data, "addr").replace(/^.*\bconnect\s+'?|'$/g, "");
+  said(`Connected to ${short((await change("connect", { addr })).id)} at ${addr}`);
+}
+
 function AddDevice(): VNode {
-  const close = useClose();
-  async function connect(data: FormData): Promise<void> {
-    const addr = textIn(data, "addr");
-    said(`Connected to ${short((await change("connect", { addr })).id)} at ${addr}`);
-    close();
-  }
   return (
     <Sheet title="Add a device">
       <Joined />
@@ -133,7 +133,7 @@ function AddDevice(): VNode {
       </Loaded>
       <hr />
       <Form name="connect" style="inline" action="Connect" look="" send={connect}>
-        <Field name="addr" label="Or connect to a running device" hint="192.0.2.7:8080 or host:port" required max={260} />
+        <Field name="addr" label="Or connect to a running device" hint="host:port, or the command that it printed" required max={260} />
       </Form>
     </Sheet>
   );

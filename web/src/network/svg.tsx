@@ -12,7 +12,7 @@ const AREA_OF_TEXT = 7000;
 /** Most nodes that the tab key visits individually. */
 const TABBED_MAX = 40;
 
-/** A node on the screen: its disc, and the size of the text below that. */
+/** A node in pixels from the centre, so that panning changes no link: its disc, and its text. */
 interface Figure {
   node: SceneNode;
   x: number;
@@ -23,14 +23,14 @@ interface Figure {
   height: number;
 }
 
-const rounded = (pixels: number): string => pixels.toFixed(1);
+const rounded = (pixels: number): number => Math.round(pixels * 10) / 10;
 const classesOf = (all: Record<string, boolean | undefined>): string => Object.keys(all).filter((name) => all[name]).join(" ");
 
 function figureOf(scene: Scene, node: SceneNode): Figure {
-  const { k, x, y } = scene.view;
+  const { k } = scene.view;
   const word = node.row.state !== "alive" ? stateName(node.row.state) : node.self ? "this device" : "";
   const width = Math.max(36, node.name.length * 8, word.length * 7);
-  return { node, x: node.at.x * k + x, y: node.at.y * k + y, radius: radiusOf(scene, node.self), word, width, height: word ? 34 : 18 };
+  return { node, x: node.at.x * k, y: node.at.y * k, radius: radiusOf(scene, node.self), word, width, height: word ? 34 : 18 };
 }
 
 /** Distance from a node's centre to the border of the node and its text in a direction. */
@@ -47,7 +47,7 @@ function nodeOf(scene: Scene, { node: { row: { id, state }, name, self }, x, y, 
   const isFound = scene.found?.has(id);
   const marks = { selected: scene.selected === id, cursor: scene.cursor === id, "on-path": scene.path.has(id), found: isFound, dim: isFound === false };
   return (
-    <g key={id} class={classesOf({ node: true, ...marks })} transform={`translate(${rounded(x)} ${rounded(y)})`} role="button"
+    <g key={id} class={classesOf({ node: true, ...marks })} transform={`translate(${rounded(x + scene.view.x)} ${rounded(y + scene.view.y)})`} role="button"
       data-node={id} data-state={state} data-self={self || undefined} tabindex={scene.nodes.length <= TABBED_MAX || marks.cursor ? 0 : -1}
       aria-roledescription="node" aria-label={`${name}, ${self ? "this device, " : ""}${stateName(state)}`} aria-pressed={marks.selected}>
       <circle class="halo" r={rounded(radius + 6)} />
@@ -59,34 +59,31 @@ function nodeOf(scene: Scene, { node: { row: { id, state }, name, self }, x, y, 
   );
 }
 
-/** The line of a link, and its label. Without `room`, the label is hidden. */
-function linkOf(scene: Scene, link: SceneLink, from: Figure, to: Figure, room: Room | null): { line: VNode; label: VNode } {
+/** The line of a link, and its label if that finds room. */
+function linkOf(scene: Scene, link: SceneLink, from: Figure, to: Figure, room: Room | null): { line: VNode; label: VNode | null } {
   const length = Math.hypot(to.x - from.x, to.y - from.y) || 1;
   const [ux, uy] = [(to.x - from.x) / length, (to.y - from.y) / length];
-  const xAt = (distance: number): string => rounded(from.x + ux * distance);
-  const yAt = (distance: number): string => rounded(from.y + uy * distance);
+  const xAt = (distance: number): number => rounded(from.x + ux * distance);
+  const yAt = (distance: number): number => rounded(from.y + uy * distance);
   const start = Math.min(edgeOf(from, ux, uy), length / 2);
   const end = Math.max(length - edgeOf(to, -ux, -uy), length / 2);
   const hot = isHot(scene, link);
   const isOnPath = scene.path.has(link.key);
-  const marks = classesOf({ [`step-${link.step}`]: true, hot, dim: !hot && (scene.selected !== "" || scene.path.size > 0), "on-path": isOnPath });
+  const marks = `step-${link.step}${hot ? " hot" : scene.selected !== "" || scene.path.size > 0 ? " dim" : ""}${isOnPath ? " on-path" : ""}`;
   const words = rtt(link.row.rtt_us);
   const width = words.length * (isOnPath ? 7.6 : 6.4) + 6;
   const isWorthIt = room && length > (hot ? 70 : 95) && link.row.rtt_us > 0 && room.size < 400;
   const spot = isWorthIt && SPOTS.map((share) => share * length).find((at) => room.take(from.x + ux * at, from.y + uy * at, width, 15));
   return {
     line: (
-      <g key={link.key} class={`link ${marks}`} data-link={link.key} data-state={link.row.state} data-over={link.over || undefined}>
+      <g key={link.key} class={`link ${marks}`} data-link={link.key} data-state={link.row.state} data-over={link.over || undefined}
+        transform={`translate(${xAt(end)} ${yAt(end)}) rotate(${((Math.atan2(uy, ux) * 180) / Math.PI).toFixed(2)})`}>
         <title>{`${from.node.name} to ${to.node.name}${link.over && ` ${link.over}`}: ${words}`}</title>
-        <line x1={xAt(start)} y1={yAt(start)} x2={xAt(end - 5)} y2={yAt(end - 5)} />
-        <path class="arrow" d="M0 0 L-9 -4.5 L-7 0 L-9 4.5 Z" transform={`translate(${xAt(end)} ${yAt(end)}) rotate(${rounded((Math.atan2(uy, ux) * 180) / Math.PI)})`} />
+        <line x1={rounded(start - end)} x2="-5" />
+        <path class="arrow" d="M0 0 L-9 -4.5 L-7 0 L-9 4.5 Z" />
       </g>
     ),
-    label: (
-      <text key={link.key} class={`rtt ${marks}`} data-rtt={link.key} {...(spot ? { x: xAt(spot), y: yAt(spot), dy: 4 } : { visibility: "hidden" })}>
-        {words}
-      </text>
-    ),
+    label: spot ? <text key={link.key} class={`rtt ${marks}`} data-rtt={link.key} x={xAt(spot)} y={yAt(spot)} dy={4}>{words}</text> : null,
   };
 }
 
@@ -110,10 +107,11 @@ function Network({ scene }: { scene: Scene }): VNode {
     const [from, to] = [figures.get(link.row.from), figures.get(link.row.to)];
     return from && to ? [linkOf(scene, link, from, to, hasAllLabels || isHot(scene, link) ? room : null)] : [];
   });
+  const centre = `translate(${rounded(scene.view.x)} ${rounded(scene.view.y)})`;
   return (
     <svg class="picture-svg" role="group" aria-label="Network graph" viewBox={`0 0 ${scene.width} ${scene.height}`} data-crowded={crowded || undefined}>
-      <g class="links">{links.map(({ line }) => line)}</g>
-      <g class="rtts" aria-hidden="true">{links.map(({ label }) => label)}</g>
+      <g class="links" transform={centre}>{links.map(({ line }) => line)}</g>
+      <g class="rtts" transform={centre} aria-hidden="true">{links.flatMap(({ label }) => label ?? [])}</g>
       <g class="nodes">{[...figures.values()].map((figure) => nodeOf(scene, figure))}</g>
     </svg>
   );

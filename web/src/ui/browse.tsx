@@ -10,7 +10,7 @@ import type { Directory, DirectoryEntry } from "../shapes";
 import { size, visible } from "../words";
 import { open, Sheet, useClose } from "./dialog";
 import { Alert } from "./failure";
-import { Button, More, Muted } from "./parts";
+import { Button, More, Muted, TYPING_MS } from "./parts";
 
 /** Most entries that are shown. The filter finds the others. */
 const SHOWN_MAX = 500;
@@ -92,12 +92,20 @@ interface PathProps {
   /** What follows the home directory in the path that is proposed. */
   proposal?: string | undefined;
   onChange?: (path: string) => void;
+  /** Whether a pause in typing is a change, too. */
+  isEager?: boolean;
 }
 
 /** A field for a path, with a button that browses. */
-export function PathField({ name, label, hint, optional, files, proposal, onChange }: PathProps): VNode {
+export function PathField({ name, label, hint, optional, files, proposal, onChange, isEager }: PathProps): VNode {
   const id = useId();
   const input = useRef<HTMLInputElement>(null);
+  const pause = useRef(0);
+  const report = (): unknown => input.current && onChange?.(input.current.value.trim());
+  function onInput(): void {
+    clearTimeout(pause.current);
+    if (isEager) pause.current = window.setTimeout(report, TYPING_MS);
+  }
   const proposed = proposal !== undefined && home.value ? home.value + proposal : undefined;
   // It may come when the user is about to type, and what is typed must then replace it.
   useLayoutEffect(() => void (input.current?.matches(":focus") && input.current.value === proposed && input.current.select()), [proposed]);
@@ -117,7 +125,7 @@ export function PathField({ name, label, hint, optional, files, proposal, onChan
       <label for={id}>{label}</label>
       <div class="beside">
         <input ref={input} id={id} type="text" name={name} placeholder={hint} required={!optional} maxLength={4096} autocomplete="off"
-          spellcheck={false} defaultValue={proposed} onChange={(event) => onChange?.(event.currentTarget.value.trim())} />
+          spellcheck={false} defaultValue={proposed} onChange={report} onInput={onInput} />
         <Button class="browse-button" onClick={browse}>Browse…</Button>
       </div>
     </div>

@@ -8,7 +8,7 @@ import { Icon, type IconName } from "./icons";
 import { copy } from "./toast";
 
 /** The pause in typing after which a search starts. */
-const TYPING_MS = 200;
+export const TYPING_MS = 200;
 
 export interface Parent {
   children?: ComponentChildren;

@@ -37,11 +37,10 @@ const nameOf = (entries: readonly Entry[]): string => (entries.length === 1 ? vi
 /** What is on this disk comes as one archive. Files of other devices or times come one by one. */
 export function downloadAll({ place }: Scope, entries: readonly Entry[]): void {
   const local = entries.filter(isOnDisk).map(({ relative }) => pathOf(place, relative));
-  const others = entries.filter((entry) => !isOnDisk(entry));
-  if (others.length > SINGLES_MAX || !others.every(canDownload)) {
-    const remedy = others.some(({ era }) => era === "now") ? "Keep them here first." : "Restore them first.";
-    return noted(`Of what is not on this device now, up to ${SINGLES_MAX} files can be downloaded, and no directories. ${remedy}`);
-  }
+  const others = entries.filter((entry) => !isOnDisk(entry) && canDownload(entry)).slice(0, SINGLES_MAX);
+  const leftOut = entries.length - local.length - others.length;
+  const remedy = entries.some((entry) => entry.era === "now" && !isOnDisk(entry)) ? "Keep them here first" : "Restore them first";
+  if (leftOut > 0) noted(`The download lacks ${count(leftOut, "item")}. ${remedy}: from elsewhere, it takes up to ${SINGLES_MAX} files and no directories.`);
   if (local.length === 1 && entries.find(isOnDisk)?.kind === "file") void save(local[0] as string, nameOf(entries));
   else if (local.length === 1) void saveArchive(local[0] as string);
   else if (local.length > 1) void saveArchive(pathOf(place, place.search ? "" : place.dir), local);
