@@ -120,17 +120,18 @@ fn the_restore_of_a_renamed_directory_says_so() {
 #[ignore = "full: slow"]
 fn the_matches_of_a_pattern_are_one_restore_with_one_undo() {
     let [desk, nas] = sharing(["desk", "nas"]);
-    let paths = ["a.txt", "b.txt", "c.md"];
+    // The pattern also matches the directory, which alone would get only its deleted files back.
+    let paths = ["a.txt", "b.txt/b.txt", "c.md"];
     paths.iter().for_each(|path| desk.write(path, "one"));
     sync(&[&desk, &nas]);
     paths.iter().for_each(|path| nas.write(path, "two"));
     sync(&[&nas, &desk]);
-    let told = desk.folder(&["restore", "notes/*.txt"]);
-    assert_eq!(texts(&desk.files()), ["one", "one", "two"]);
+    let told = desk.folder(&["restore", "notes/**/*.txt"]);
+    assert_eq!(paths.map(|path| desk.read(path).unwrap()), ["one", "one", "two"]);
     let (_, undo) = told.split_once("replaced 2 existing files; to undo that: ").expect(&told);
     assert!(undo.contains("/*.txt'"), "{undo}");
     let at = undo.split_whitespace().last().unwrap();
-    desk.folder(&["restore", "notes/*.txt", "--at", at]);
+    desk.folder(&["restore", "notes/**/*.txt", "--at", at]);
     assert_eq!(texts(&desk.files()), ["two"; 3]);
 }
 

@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use crate::index::{FolderPath, above, is_within};
 
-/// Files and directories, of which none is below another.
+/// Files and directories.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PathSet {
     top: FolderPath,
+    /// Those that are below no other.
     paths: BTreeSet<FolderPath>,
+    inner: BTreeSet<FolderPath>,
 }
 
 impl PathSet {
@@ -16,8 +18,9 @@ impl PathSet {
         let all = BTreeSet::from_iter(more.into_iter().chain([first.clone()]));
         let is_around_all = |top: &&str| all.iter().all(|path| is_within(path, top));
         let top = outwards(&first).find(is_around_all).unwrap_or_default().into();
-        let is_topmost = |path: &&FolderPath| !outwards(path).skip(1).any(|it| all.contains(it));
-        PathSet { top, paths: all.iter().filter(is_topmost).cloned().collect() }
+        let is_topmost = |path: &FolderPath| !outwards(path).skip(1).any(|it| all.contains(it));
+        let (paths, inner) = all.iter().cloned().partition(is_topmost);
+        PathSet { top, paths, inner }
     }
 
     /// The only path, or else the deepest directory around all. Its history is read once for all.
@@ -33,6 +36,12 @@ impl PathSet {
         }
     }
 
+    /// Whether a path is named besides a directory above it.
+    pub(crate) fn names_inner(&self, path: &str) -> bool {
+        self.inner.contains(path)
+    }
+
+    /// The paths that are below no other.
     pub fn iter(&self) -> impl Iterator<Item = &FolderPath> {
         self.paths.iter()
     }

@@ -6,7 +6,9 @@ use itertools::{Either, EitherOrBoth, Itertools};
 
 use super::catalog::{Catalog, RestoreCandidate, describe_current};
 use super::snapshot::Then;
-use super::{FileVersion, FolderRefusal, LISTED_MAX, RestoreOptions, RestoreReport, Select};
+use super::{
+    FileVersion, FolderRefusal, LISTED_MAX, PathSet, RestoreOptions, RestoreReport, Select,
+};
 use crate::entry::Kind;
 use crate::history::Fate;
 use crate::index::{FolderPath, Index, Row, is_within};
@@ -98,15 +100,17 @@ pub(super) enum Choice<'a> {
     Unvouched,
 }
 
-/// Adds the restore of `scope` to a plan. `tracked_since_ms`: since when this node has a history.
+/// Adds the restore of `scope`, which is one of `all`, to a plan. `tracked_since_ms`: since when
+/// this node has a history.
 pub fn add_to_plan(
     Planned { plan, report, .. }: &mut Planned,
     catalog: &Catalog,
     index: &Index,
-    scope: &FolderPath,
+    (scope, all): (&FolderPath, &PathSet),
     options: &RestoreOptions,
     tracked_since_ms: u64,
 ) -> Result<(), FolderRefusal> {
+    let is_named_file = |path: &str| all.names_inner(path) && is_file(catalog, index, path);
     let is_file = is_file(catalog, index, scope);
     let paths = match is_file {
         true => Either::Left(std::iter::once((scope.clone(), index.get(scope)))),
@@ -127,7 +131,7 @@ pub fn add_to_plan(
             Select::Undo(since_ms) => replaced_since(catalog.candidates(path), since_ms),
             // This is planned by `Planned::add_undo`.
             Select::BeforeRemoval => Choice::Nothing,
-            Select::Previous if is_file => previous(catalog, path, row),
+            Select::Previous if is_file || is_named_file(path) => previous(catalog, path, row),
             Select::Previous => choose_deleted(catalog, index, path, row),
             Select::Id(id) if row.is_some_and(|row| row.seen().id() == id) => Choice::Current,
             Select::Id(id) => {

@@ -42,6 +42,7 @@ impl Listed {
             twins: Twins::default(),
             wanted: WantedList::default(),
             others: BTreeMap::new(),
+            existing: BTreeMap::new(),
         };
         plan.items
             .iter()
@@ -71,6 +72,8 @@ struct Choice<'a> {
     wanted: WantedList,
     /// Directories, pipes and device nodes, each with the moment of its attributes.
     others: BTreeMap<&'a str, (u64, Attributes)>,
+    /// Whether a directory exists. For a deleted one, the index reads all rows below it.
+    existing: BTreeMap<&'a str, bool>,
 }
 
 impl<'a> Choice<'a> {
@@ -115,19 +118,24 @@ impl<'a> Choice<'a> {
         (is_in_scope && !wanted.path.is_empty()).then_some(wanted)
     }
 
+    fn exists(&mut self, directory: &'a str) -> bool {
+        let index = self.folder.index;
+        *self.existing.entry(directory).or_insert_with(|| {
+            directory.is_empty()
+                || index.has_below(directory)
+                || index.get(directory).is_some_and(|row| row.kind().is_live())
+        })
+    }
+
     /// Adds a path of the plan, and the directories that are made for it.
     fn add_restored(&mut self, path: &'a FolderPath, restored: &FileVersion, at: Option<u64>) {
         let version = Seen { kind: restored.kind.clone(), modified_ns: restored.modified_ns };
         let Some(moment) = self.timeline.moment_of(path, &version, at) else { return };
-        let (index, is_copy) = (self.folder.index, self.is_copy);
-        let exists = |directory: &str| {
-            directory.is_empty()
-                || index.has_below(directory)
-                || index.get(directory).is_some_and(|row| row.kind().is_live())
-        };
         let first = if version.kind.has_content() { parent(path) } else { Some(&**path) };
-        let above = std::iter::successors(first, |path| parent(path));
-        for directory in above.take_while(|directory| is_copy || !exists(directory)) {
+        for directory in std::iter::successors(first, |path| parent(path)) {
+            if !self.is_copy && self.exists(directory) {
+                break;
+            }
             let own = self.history.at(directory, moment).filter(Attributes::is_directory);
             own.into_iter().for_each(|own| self.add_directory(directory, moment, own));
         }

@@ -59,7 +59,8 @@ impl Planner<'_> {
     fn add_paths(&self, all: &mut Planned, options: &RestoreOptions) -> Result<(), FolderRefusal> {
         let (index, since_ms) = (self.folder.index, self.tracked_since_ms());
         for path in self.job.paths.iter() {
-            let added = add_to_plan(all, self.catalog, index, path, options, since_ms);
+            let scope = (path, &self.job.paths);
+            let added = add_to_plan(all, self.catalog, index, scope, options, since_ms);
             match added.map_err(|refusal| self.cause_of(refusal, path)) {
                 Err(refusal) if path == self.job.paths.top() => return Err(refusal),
                 Err(refusal) => all.report.failed(path, &refusal.to_string()),
