@@ -374,7 +374,7 @@ impl<'a> Writer<'a> {
         match (&change.update, &old) {
             (RowUpdate::Park, Some((old, since_ms))) if old.is_shared() => {
                 self.parked.insert(&at[..], &encode(&old.entry)[..])?;
-                // Perhaps no other device had the file as early. A folder that is left gives no time.
+                // Perhaps no other device had the file as early. Leaving a folder gives no time.
                 if old.kind().is_live() && *since_ms < change.at_ms {
                     self.records.add(id, &change.path, record_of(old, *since_ms, change))?;
                 }
