@@ -156,7 +156,7 @@ fn a_freed_file_stays_in_the_past_that_only_this_device_has_seen() {
     nas.folder(&["pause", "notes"]);
     let before = moment();
     for path in ["kept", "solo"] {
-        desk.write(path, "one");
+        desk.write(path, path);
     }
     wait_until("the scan", || desk.status()["files"] == 2);
     let at_ms = moment();
