@@ -121,6 +121,7 @@ async function journeys(visit, t, five, name) {
   await until("it is said", async () => /Connected to/.test(await page.locator("#toasts").textContent()));
   await arrived("connect");
 
+  await click("#connect");
   await page.waitForSelector("dialog .qr");
   await click("dialog .line button");
   await arrived("invite");
