@@ -55,7 +55,7 @@ function Restore({ root, paths, name, atMs = null, id, undoMs = null, removed = 
   const ask: AskRestore = { path: paths[0] ?? root, more_paths: paths.slice(1), at_ms: atMs, id: id ?? null, undo_ms: undoMs, removed, to: to.value || null };
   const plan = useQuery(ask, () => call("folders/restore", { ...ask, dry_run: true }), filesOf(root));
   const restore = (): unknown => task.run(async () => (done.value = await change("folders/restore", ask)));
-  // It gets a plan like any restore, because the files may have been changed since. Attributes need a time.
+  // It gets a plan, since the files may have changed. Mere attributes are undone by time.
   const undo = (): void =>
     openRestore({ root, paths, name: "the replaced files", [done.value?.replaced ? "undoMs" : "atMs"]: done.value?.undo_ms });
   return (
