@@ -841,6 +841,27 @@ const tests = {
     assert.deepEqual(odd, []);
   },
 
+  async "an undo takes only the replaced files, unless the restore has also deleted some"() {
+    const { page, odd } = await enter(["--still"]);
+    await page.click("#tab-folders");
+    for (const deleted of [0, 1]) {
+      await page.route("**/folders/restore", async (route) =>
+        route.fulfill({ json: { ...(await (await route.fetch()).json()), replaced: 1, deleted, undo_ms: 77 } }));
+      await page.click('[data-folder="/home/alice/thesis"] [data-fix=restore]');
+      await page.click("dialog [name=restore]");
+      const isUndo = (request) => /"(undo|at)_ms":77\b/.test(request.postData() ?? "");
+      const [request] = await Promise.all([page.waitForRequest(isUndo), page.click("dialog [name=undo]")]);
+      assert.partialDeepStrictEqual(request.postDataJSON(), deleted ? { at_ms: 77, undo_ms: null } : { at_ms: null, undo_ms: 77 });
+      await page.waitForSelector('dialog + dialog :text("Would restore")');
+      for (const left of [1, 0]) {
+        await page.keyboard.press("Escape");
+        await drawn(page, "dialog", left);
+      }
+    }
+    await page.unrouteAll({ behavior: "wait" });
+    assert.deepEqual(odd, []);
+  },
+
   async "all entries can be selected only when the whole list is there"() {
     const { page, origin, odd } = await enter(["--still"]);
     const { promise: released, resolve: release } = Promise.withResolvers();

@@ -55,9 +55,9 @@ function Restore({ root, paths, name, atMs = null, id, undoMs = null, removed = 
   const ask: AskRestore = { path: paths[0] ?? root, more_paths: paths.slice(1), at_ms: atMs, id: id ?? null, undo_ms: undoMs, removed, to: to.value || null };
   const plan = useQuery(ask, () => call("folders/restore", { ...ask, dry_run: true }), filesOf(root));
   const restore = (): unknown => task.run(async () => (done.value = await change("folders/restore", ask)));
-  // It gets a plan, since the files may have changed. Mere attributes are undone by time.
+  // It gets a plan, since the files may have changed. Deletions and attributes need a time.
   const undo = (): void =>
-    openRestore({ root, paths, name: "the replaced files", [done.value?.replaced ? "undoMs" : "atMs"]: done.value?.undo_ms });
+    openRestore({ root, paths, name: "the replaced files", [done.value?.replaced && !done.value.deleted ? "undoMs" : "atMs"]: done.value?.undo_ms });
   return (
     <Sheet title={`Restore ${name}${atMs ? ` as of ${dayAndTime(atMs)}` : ""}`} style="wide">
       <Muted>{removed ? "This undoes what removed devices changed after their removal. Their versions are kept in the history." : NOTHING_IS_LOST}</Muted>

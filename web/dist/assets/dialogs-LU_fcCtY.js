@@ -1,0 +1,1 @@
+import"./index-B7o9XWnc.js";export{t as ShareFolders,a as accept,h as addFolder,_ as applyFix,O as backUp,o as decline,g as joinFolder,l as openVersions,T as resume,r as shareWithDevice}from"./sharing-CR2VjYwA.js";

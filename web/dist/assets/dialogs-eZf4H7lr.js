@@ -1,1 +1,0 @@
-import"./index-AwyeRD-s.js";export{t as ShareFolders,a as accept,h as addFolder,_ as applyFix,O as backUp,o as decline,g as joinFolder,l as openVersions,T as resume,r as shareWithDevice}from"./sharing-CZGVVApl.js";
